@@ -3,12 +3,12 @@
 import logging
 import os
 import sys
-from importlib import import_module
 
 import django
 from django.apps import apps
 from django.conf import settings
 from django.core.management import call_command
+from django.tasks import task
 from psycopg.conninfo import conninfo_to_dict
 
 from .protocol import URL, serve_command
@@ -43,7 +43,7 @@ def serve_backend(app, backend, command, **more_settings):
     django.setup()
     logging.disable(logging.INFO)  # both workers would log every task
     # The decorator needs the settings, and the workers import the task by its name.
-    job = import_module("django.tasks" if django.VERSION >= (6,) else "django_tasks").task(job)
+    job = task(job)
 
     def work(_url, handler):
         global handle

@@ -1,12 +1,12 @@
 """The Django project of `python -m bench command`: its settings, its tasks and its manage.py."""
 
 import os
-from importlib import import_module
 
 import django
 from django.conf import settings
 from django.core.management import execute_from_command_line
 from django.db import connection
+from django.tasks import task
 from psycopg.conninfo import conninfo_to_dict
 
 from bench.programs.command_marks import count_task
@@ -29,7 +29,6 @@ settings.configure(
     TASKS={"default": {"BACKEND": "alkstore.django.tasks.AlkstoreBackend"}},
 )
 django.setup()
-framework = import_module("django.tasks" if django.VERSION >= (6,) else "django_tasks")
 
 
 def job(at: float) -> None:
@@ -42,5 +41,5 @@ def query(at: float) -> None:
     count_task()
 
 
-job, query = framework.task(job), framework.task(query)
+job, query = task(job), task(query)
 execute_from_command_line()

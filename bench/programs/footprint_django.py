@@ -8,7 +8,6 @@ import json
 import sys
 import time
 from contextlib import closing, redirect_stdout
-from importlib import import_module
 from typing import Any
 from wsgiref.util import setup_testing_defaults
 
@@ -46,7 +45,9 @@ def job() -> None:
 
 urlpatterns = [path("", view)]
 if apps.is_installed("alkstore.django"):
-    job = import_module("django.tasks" if django.VERSION >= (6,) else "django_tasks").task(job)
+    from django.tasks import task  # the baseline does not load the tasks framework
+
+    job = task(job)
 
 
 def wsgi() -> None:

@@ -1,7 +1,4 @@
-try:
-    from django.tasks import task
-except ImportError:  # before Django 6: pip install django-tasks
-    from django_tasks import task
+from django.tasks import task
 
 from alkstore.django.tasks import Cron, task_options
 

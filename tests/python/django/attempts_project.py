@@ -34,16 +34,17 @@ django.setup()
 from django.core import checks
 from django.core.management import call_command
 from django.db import connection
+from django.tasks.signals import task_finished
 from django.test import override_settings
 
-try:  # one test installs django-tasks beside Django 6
+if "USE_BACKPORT" in os.environ:  # like an app that still uses the package django-tasks
     from django_tasks import signals, task
-except ImportError:
+else:
     from django.tasks import signals, task
 
 from alkstore import Fail, Retry, StopToken, Worker
 from alkstore._consume import maintenance
-from alkstore.django import framework, store
+from alkstore.django import store
 from alkstore.django.tasks import current_job, on_dead, run, task_options
 from alkstore.django.testing import run_tasks
 from alkstore.worker import time_limits
@@ -64,7 +65,7 @@ def query():
 
 
 def finished(task_result, signal, **_):
-    assert signal in (signals.task_finished, framework.task_finished)
+    assert signal in (signals.task_finished, task_finished)
     assert task_result.task == globals()[task_result.task.name]
     query()
     errors = [error.exception_class.__name__ for error in task_result.errors]
@@ -79,7 +80,7 @@ class Mail(logging.Handler):
 
 
 signals.task_finished.connect(finished)
-for name in ("django.tasks", "django_tasks"):
+for name in ("django.tasks", "django_tasks"):  # only the first may get a message
     logging.getLogger(name).addHandler(Mail(logging.ERROR))
 
 
@@ -217,7 +218,7 @@ def run_worker():
 
 
 def hooks():
-    framework.task_finished.connect(finished)  # on Django 6, a second signal
+    task_finished.connect(finished)  # with django-tasks, a second signal
     for kind in ("sync", "handled", "fails"):
         work.enqueue(kind)
     async_work.enqueue("async")

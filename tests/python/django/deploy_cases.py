@@ -4,16 +4,15 @@ import logging
 import re
 from contextlib import ExitStack
 from functools import wraps
-from importlib import import_module
 from unittest import mock
 
 from django.db import transaction
+from django.tasks import task
 from django.test import TransactionTestCase, override_settings
 
 from alkstore import InvalidOption, StopToken
 from alkstore.django import store
 from alkstore.django.deploy.project import Loader, _describe
-from alkstore.django.framework import Task
 from alkstore.django.tasks import Cron, run, task_options
 from alkstore.tasks.core.deploy.startup import Startup
 from alkstore.tasks.core.schedules.keyed_schedules import KeyedSchedules
@@ -21,7 +20,6 @@ from alkstore.tasks.core.schedules.periodic import register
 from alkstore.tasks.core.schedules.schedule_rows import PeriodicTask, stored_schedules
 from alkstore.testing import drain
 
-task = import_module(Task.__module__.removesuffix(".base")).task
 YEARLY = Cron("0 8 1 1 *", "Asia/Tokyo")
 
 

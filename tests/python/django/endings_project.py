@@ -54,11 +54,7 @@ settings.configure(
 django.setup()
 
 from django.core.management import call_command
-
-if django.VERSION >= (6,):
-    from django.tasks import signals, task
-else:
-    from django_tasks import signals, task
+from django.tasks import signals, task
 
 import alkstore.django
 from alkstore import AlkstoreError, Fail, Retry, Snooze, StopToken

@@ -7,6 +7,7 @@ from importlib.util import find_spec
 from unittest import mock, skipUnless
 
 from django.db import IntegrityError, connection, models, transaction
+from django.tasks import task
 from django.test import TestCase, TransactionTestCase, override_settings
 
 from alkstore import InvalidOption, TransactionAborted
@@ -22,13 +23,8 @@ from alkstore.django.tasks import (
 from alkstore.django.testing import run_tasks
 from alkstore.testing import enqueued
 
-try:
-    from django.tasks import task
-except ImportError:
-    from django_tasks import task
-
 INLINE = "alkstore.django.tasks.InlineBackend"
-IMMEDIATE = task.__module__.removesuffix(".base") + ".backends.immediate.ImmediateBackend"
+IMMEDIATE = "django.tasks.backends.immediate.ImmediateBackend"
 events = []
 
 

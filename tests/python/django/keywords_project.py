@@ -1,4 +1,4 @@
-"""Declares tasks with the keywords that `@task` passes to the task class since Django 6.1."""
+"""Declares tasks with the keywords that `@task` passes to the task class."""
 
 # ruff: noqa: E402, PT027
 

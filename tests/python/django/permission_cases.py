@@ -14,8 +14,7 @@ from django.core.management import call_command
 from django.test import AsyncClient, Client, override_settings
 from django.urls import include, path
 
-DATABASE, PACKAGES, ALIAS, AUTH = sys.argv[1:]
-sys.path.append(PACKAGES)  # the Django 6 environment lacks the dashboard's dependencies
+DATABASE, ALIAS, AUTH = sys.argv[1:]
 SAME_ORIGIN = {"sec-fetch-site": "same-origin"}
 urlpatterns = []
 

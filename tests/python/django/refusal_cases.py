@@ -15,17 +15,16 @@ from unittest import mock, skipIf
 from zoneinfo import ZoneInfo
 
 from django.db import connection, models, transaction
+from django.tasks import task
 from django.test import TestCase, TransactionTestCase, override_settings
+from django.utils.json import normalize_json
 
 from alkstore import InvalidName, InvalidPayload
-from alkstore.django.framework import Task as FrameworkTask
-from alkstore.django.framework import normalize_json
 from alkstore.django.tasks import Cron, periodic_tasks, task_options
 from alkstore.django.testing import run_tasks
 from alkstore.testing import enqueued
 from tests.python.helpers.inline_race import second_call_overtakes
 
-task = import_module(FrameworkTask.__module__.removesuffix(".base")).task
 seen = []
 
 

@@ -14,14 +14,13 @@ from django.conf import settings
 from django.core.management import execute_from_command_line
 from django.db import connection, connections, transaction
 from django.http import HttpResponse
+from django.tasks import task
 from django.urls import path
 from psycopg.conninfo import conninfo_to_dict
 
 from alkstore import Worker
 from alkstore.tasks import App
 from tests.python.helpers.waiting import until
-
-HAS_TASKS = django.VERSION >= (6, 0)
 
 
 def database(pool_size):
@@ -36,16 +35,12 @@ settings.configure(
     ALLOWED_HOSTS=["*"],
     # With 8 dead connections, the pauses of the pool's own check would exceed its timeout.
     DATABASES={"default": database(1), "other": database(8)},
-    INSTALLED_APPS=["alkstore.django", *([] if HAS_TASKS else ["django_tasks"])],
+    INSTALLED_APPS=["alkstore.django"],
     ROOT_URLCONF=__name__,
     SECRET_KEY="test",
     TASKS={"default": {"BACKEND": "alkstore.django.tasks.AlkstoreBackend"}},
 )
 django.setup()
-if HAS_TASKS:
-    from django.tasks import task
-else:
-    from django_tasks import task
 
 
 def work():

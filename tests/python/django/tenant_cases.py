@@ -6,22 +6,18 @@ import multiprocessing
 import pickle
 from contextvars import copy_context
 from dataclasses import astuple
-from importlib import import_module
 
 from asgiref.sync import async_to_sync
 from django.db import connection, transaction
+from django.tasks import exceptions, signals, task
 from django.test import TransactionTestCase, override_settings
 
 from alkstore import InvalidOption
 from alkstore.django.deploy.checks import check_settings
-from alkstore.django.framework import Task as FrameworkTask
 from alkstore.django.tasks import continue_with, current_job, task_options
 from alkstore.django.testing import run_tasks
 from alkstore.testing import enqueued
 
-task = import_module(FrameworkTask.__module__.removesuffix(".base")).task
-signals = import_module(FrameworkTask.__module__.replace(".base", ".signals"))
-exceptions = import_module(FrameworkTask.__module__.replace(".base", ".exceptions"))
 EXPECTED = {n: ("acme", "own", None)[n // 10] for n in (*range(13), 20, 21, 22)}
 seen = {}
 
@@ -35,7 +31,7 @@ def note(n):
     seen[n] = current_job().tenant
 
 
-with using_backend(FrameworkTask.__module__.replace(".base", ".backends.dummy.DummyBackend")):
+with using_backend("django.tasks.backends.dummy.DummyBackend"):
 
     @task
     def foreign(n):
@@ -80,14 +76,9 @@ def forking():
     seen["forked"] = seen["pool"].apply(tenant_of_new_job)
 
 
+@task_options(max_attempts=3, retry_on=OSError, name="pickled")
+@task
 def picklable(): ...
-
-
-# Django 6.1 pickles the name of a task. Earlier versions pickle the name of its function, and fail
-# if a decorator has given that name to the task.
-picklable_task = task_options(max_attempts=3, retry_on=OSError, name="pickled")(task(picklable))
-if "__reduce__" in vars(FrameworkTask):
-    picklable = picklable_task
 
 
 @task
@@ -177,14 +168,12 @@ class Inheritance(TransactionTestCase):
             self.assertEqual(subject.get_counts().ready, sum(expected))
             self.assertEqual(len(enqueued(subject)), 2 * sum(expected))
         self.assertEqual(plain.wait(live[1], timeout_s=0).state, "unknown")
-        copy = pickle.loads(pickle.dumps(picklable_task.using(tenant=None)))
+        copy = pickle.loads(pickle.dumps(picklable.using(tenant=None)))
         self.assertEqual([bool(copy.get_job(each)) for each in live], [True, False])
 
     def test_a_pickled_task_keeps_its_options(self):
-        changed = picklable_task.using(
-            tenant="acme", inherit_tenant=False, unique_key="a", priority=1
-        )
-        for each in (picklable_task, changed, changed.enqueue().task):
+        changed = picklable.using(tenant="acme", inherit_tenant=False, unique_key="a", priority=1)
+        for each in (picklable, changed, changed.enqueue().task):
             self.assertEqual(astuple(pickle.loads(pickle.dumps(each))), astuple(each))
 
     @override_settings(ALKSTORE_INHERIT_TENANT=True)

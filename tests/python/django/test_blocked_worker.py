@@ -10,7 +10,6 @@ from tests.python.helpers.waiting import until
 
 PROJECT = """
 import threading, django
-from importlib import import_module
 from django.conf import settings
 from django.core.management import call_command
 
@@ -25,7 +24,7 @@ from alkstore.django.tasks import task_options
 from alkstore.worker import blockers
 
 blockers._WARN_AFTER_S = 0
-task = import_module("django.tasks" if django.VERSION >= (6,) else "django_tasks").task
+from django.tasks import task
 
 @task
 def price(): ...

@@ -1,7 +1,4 @@
-"""Runs the example Django project: its tests, backend_cases.py, and a worker end to end.
-
-The tests use the installed Django, and also Django 6 if Python 3.12 is available.
-"""
+"""Runs the example Django project: its tests, backend_cases.py, and a worker end to end."""
 
 from __future__ import annotations
 
@@ -34,7 +31,6 @@ from tests.python.helpers.django_example import (
 )
 from tests.python.helpers.django_example import database as database
 from tests.python.helpers.django_example import manage as manage
-from tests.python.helpers.django_example import python as python
 from tests.python.helpers.roles import PASSWORD, Roles
 from tests.python.helpers.shared_sqlite import connect
 from tests.python.helpers.waiting import until

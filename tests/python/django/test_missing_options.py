@@ -11,7 +11,6 @@ pytestmark = pytest.mark.slow
 PROJECT = """
 import sys
 from datetime import timedelta
-from importlib import import_module
 
 import django
 from django.conf import settings
@@ -27,7 +26,7 @@ django.setup()
 from alkstore.django import store
 from alkstore.django.tasks import task_options
 
-task = import_module("django.tasks" if django.VERSION >= (6,) else "django_tasks").task
+from django.tasks import task
 
 @task
 async def deliver(): ...

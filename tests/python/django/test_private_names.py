@@ -2,14 +2,15 @@
 
 import re
 import subprocess
+import sys
 
 import pytest
 
 import alkstore
-from tests.python.helpers.django_example import database, manage, output, python
+from tests.python.helpers.django_example import database, manage, output
 from tests.python.helpers.tiers import on_sqlite
 
-__all__ = ["database", "manage", "python"]  # fixtures
+__all__ = ["database", "manage"]  # fixtures
 
 # Renames one name in the modules of both packages as they load, as a release could.
 PROGRAM = r"""
@@ -37,10 +38,10 @@ execute_from_command_line(["manage.py", "alkstore_worker", "--burst", "--no-reco
 @pytest.mark.parametrize(
     "name", ["_return_value", "closed_in_transaction", "_live_receivers", "main_event_loop"]
 )
-def test_a_renamed_name_stops_the_worker_before_its_first_claim(manage, python, database, name):
+def test_a_renamed_name_stops_the_worker_before_its_first_claim(manage, database, name):
     with alkstore.open(database) as store:
         job_id = store.queue("default").enqueue({"task": "shop.tasks.missing"})
-        command = [python, "-c", PROGRAM, name]
+        command = [sys.executable, "-c", PROGRAM, name]
         done = subprocess.run(command, capture_output=True, text=True, timeout=120)
         assert done.returncode == 1
         assert re.search(rf"attribute {name}, which (django|asgiref)\w* \d+\.\d+", done.stderr)
@@ -66,7 +67,7 @@ asyncio.run(main())
 
 @pytest.mark.slow
 @on_sqlite
-def test_the_check_works_in_a_thread_with_a_running_loop(manage, python):
+def test_the_check_works_in_a_thread_with_a_running_loop(manage):
     """Playwright's sync API leaves a loop running in the thread of a test."""
     output(manage("migrate"))
-    assert "Unconfirmed orders: 0" in output([python, "-c", IN_RUNNING_LOOP])
+    assert "Unconfirmed orders: 0" in output([sys.executable, "-c", IN_RUNNING_LOOP])

@@ -9,7 +9,6 @@ import alkstore
 
 PROJECT = """
 import asyncio, django, sys
-from importlib import import_module
 from django.conf import settings
 from django.core.management import call_command
 
@@ -25,7 +24,7 @@ if sys.argv[1] == "app":
     app = App("app.db")
     task = lambda function: app.task(function, name=f"__main__.{function.__name__}")
 else:
-    task = import_module("django.tasks" if django.VERSION >= (6,) else "django_tasks").task
+    from django.tasks import task
 
 async def send():
     print("mail sent")

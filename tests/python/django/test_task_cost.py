@@ -13,7 +13,6 @@ import alkstore
 PROJECT = """
 import json, logging
 from collections import defaultdict
-from importlib import import_module
 from unittest.mock import patch
 
 import django
@@ -28,12 +27,12 @@ settings.configure(
     },
 )
 django.setup()
-package = "django.tasks" if django.VERSION >= (6,) else "django_tasks"
-task, signals = import_module(package).task, import_module(package + ".signals")
-logger, seen, copies = logging.getLogger(package), defaultdict(list), []
+from django.tasks import signals, task
+
+logger, seen, copies = logging.getLogger("django.tasks"), defaultdict(list), []
 
 def watch(name, record):
-    if record.name == package:
+    if record.name == logger.name:
         seen[name].append(record.args[-1])
     return record
 
@@ -130,7 +129,6 @@ def test_only_jobs_with_equal_options_share_a_copy_of_their_task(site):
 
 
 DEBUG_PROJECT = """
-from importlib import import_module
 import django
 from django.conf import settings
 from django.core.management import call_command
@@ -143,8 +141,9 @@ settings.configure(
     TASKS={"default": {"BACKEND": "alkstore.django.tasks.AlkstoreBackend"}},
 )
 django.setup()
+from django.tasks import task
 
-@import_module("django.tasks" if django.VERSION >= (6,) else "django_tasks").task
+@task
 def query():
     connection.cursor().execute("SELECT 1")
     print(len(connection.queries))

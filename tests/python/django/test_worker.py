@@ -17,12 +17,12 @@ import pytest
 import alkstore
 from alkstore.tasks.core.schedules.periodic import stored_schedules
 from tests.harness.pythons import ROOT
-from tests.python.helpers.django_example import EXAMPLE, database, manage, output, python, running
+from tests.python.helpers.django_example import EXAMPLE, database, manage, output, running
 from tests.python.helpers.waiting import until
 
 pytestmark = pytest.mark.slow
 
-__all__ = ["database", "manage", "python"]  # fixtures
+__all__ = ["database", "manage"]  # fixtures
 
 SETTINGS = """
 INSTALLED_APPS = ["alkstore.django", "blog"]
@@ -30,10 +30,7 @@ TASKS = {"default": {"BACKEND": "alkstore.django.tasks.AlkstoreBackend"}}
 DATABASES = {"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "blog.db"}}
 """
 TASKS = """
-try:
-    from django.tasks import task
-except ImportError:
-    from django_tasks import task
+from django.tasks import task
 
 @task
 def greet():
@@ -67,13 +64,13 @@ PROJECT = ["--settings=blog.settings", "--pythonpath=src"]
 
 
 @pytest.mark.sampled
-def test_a_single_file_project(manage, python, database, monkeypatch):
+def test_a_single_file_project(manage, database, monkeypatch):
     settings = {"ENGINE": "django.db.backends.sqlite3", "NAME": database}
     if "://" in database:
         settings = {"ENGINE": "django.db.backends.postgresql", "NAME": os.environ["PGDATABASE"]}
     monkeypatch.setenv("DATABASE", json.dumps(settings))
     monkeypatch.setenv("PYTHONPATH", f"{ROOT / 'python'}:{EXAMPLE}")
-    log = output([python, Path(__file__).with_name("worker_project.py")])
+    log = output([sys.executable, Path(__file__).with_name("worker_project.py")])
     assert "all cases passed" in log
     assert "task __main__.switch_locale (job 1, attempt 1) succeeded" in log
 

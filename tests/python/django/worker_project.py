@@ -13,6 +13,7 @@ import django
 from django.conf import settings
 from django.core.management import CommandError, call_command
 from django.db import connection, transaction
+from django.tasks import task
 from django.test import override_settings
 from django.utils import timezone, translation
 
@@ -35,7 +36,7 @@ settings.configure(
     TIME_ZONE="UTC",
 )
 django.setup()
-task = import_module("django.tasks" if django.VERSION >= (6,) else "django_tasks").task
+
 Order = import_module("shop.models").Order
 
 

@@ -7,7 +7,6 @@ import sqlite3
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
-from importlib.util import find_spec
 from pathlib import Path
 from threading import Barrier
 from types import ModuleType
@@ -96,11 +95,10 @@ def django_project(text: str, folder: Path) -> None:
     ignored = shutil.ignore_patterns("tasks.py", "tests.py", "*.db*", "__pycache__")
     shutil.copytree(DOCS.parent / "examples/django", folder, ignore=ignored, dirs_exist_ok=True)
     (folder / "shop/urls.py").write_text("urlpatterns = []")
-    framework = "django.tasks" if find_spec("django.tasks") else "django_tasks"
     for block in blocks(text, "python"):
         named = re.match(r"# (\S+\.py)\n", block)
         with (folder / (named[1] if named else "session.py")).open("a") as file:
-            file.write(block.replace("from django.tasks", f"from {framework}"))
+            file.write(block)
 
 
 def at_once(function: Callable[..., Any], calls: Iterable[tuple[Any, ...]]) -> list[Any]:

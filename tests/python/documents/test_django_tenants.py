@@ -41,10 +41,7 @@ from alkstore import Fail
 from alkstore.django import store
 from alkstore.django.tasks import on_dead
 from .models import Note
-try:
-    from django.tasks import signals, task
-except ImportError:
-    from django_tasks import signals, task
+from django.tasks import signals, task
 
 def leave_schema_selected():
     connection.set_schema("other")

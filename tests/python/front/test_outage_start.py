@@ -129,9 +129,8 @@ ALKSTORE_DATABASE, ALKSTORE_HISTORY = "jobs", 600
 TASKS = dict(default=dict(BACKEND="alkstore.django.tasks.AlkstoreBackend", QUEUES=["c", "a"]))
 """
 DJANGO = """
-import importlib, django
+from django import tasks
 from alkstore.django.tasks import continue_with, task_options
-tasks = importlib.import_module("django.tasks" if django.VERSION >= (6,) else "django_tasks")
 task = lambda queue: lambda f: task_options(keep_result=True)(tasks.task(queue_name=queue)(f))
 """
 TASKS = """

@@ -245,7 +245,7 @@ def test_an_app_starts_during_an_outage_if_its_settings_are_stored(
 
 
 DJANGO = """
-import importlib, json, os, signal, sys, time, django
+import json, os, signal, sys, time, django
 from django.conf import settings
 from django.core.management import call_command
 
@@ -262,11 +262,11 @@ settings.configure(
 django.setup()
 call_command("migrate", verbosity=0)
 from alkstore.django import store
+from django.tasks import signals, task
 
-package = "django.tasks" if django.VERSION >= (6,) else "django_tasks"
 left = {(tenant, status) for tenant in sys.argv[2:] for status in ("SUCCESSFUL", "FAILED")}
 
-@importlib.import_module(package).task(queue_name="b")
+@task(queue_name="b")
 def work(tenant):
     return tenant
 
@@ -275,7 +275,7 @@ def finished(task_result, **_):
     if not left:
         os.kill(os.getpid(), signal.SIGTERM)
 
-importlib.import_module(f"{package}.signals").task_finished.connect(finished)
+signals.task_finished.connect(finished)
 results = [work.using(tenant=tenant).enqueue(tenant) for tenant in sys.argv[2:]]
 for tenant in sys.argv[2:]:
     payload = {"task": "__main__.work", "args": [tenant]}

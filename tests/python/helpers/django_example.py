@@ -10,20 +10,12 @@ import psycopg
 import pytest
 from psycopg.conninfo import conninfo_to_dict
 
-from tests.harness.pythons import ROOT, environment
+from tests.harness.pythons import ROOT
 from tests.python.helpers.waiting import until
 
 EXAMPLE = ROOT / "examples" / "django"
 
 Manage = Callable[..., list[str]]
-
-
-@pytest.fixture(scope="module", params=["here", pytest.param("3.12", marks=pytest.mark.slow)])
-def python(request: pytest.FixtureRequest) -> str:
-    if request.param == "here":
-        return sys.executable
-    found = environment("3.12", "cronsim", "django>=6", "psycopg[binary,pool]")
-    return found or pytest.skip("there is no Python 3.12")
 
 
 @pytest.fixture
@@ -33,7 +25,7 @@ def database(engine: str, request: pytest.FixtureRequest) -> str:
 
 
 @pytest.fixture
-def manage(python: str, database: str, monkeypatch: pytest.MonkeyPatch) -> Manage:
+def manage(database: str, monkeypatch: pytest.MonkeyPatch) -> Manage:
     """A function that builds a manage.py command line for the test's database."""
     monkeypatch.chdir(EXAMPLE)
     monkeypatch.setenv("PYTHONPATH", f"{ROOT / 'python'}:{ROOT / 'tests/python/django'}")
@@ -45,7 +37,7 @@ def manage(python: str, database: str, monkeypatch: pytest.MonkeyPatch) -> Manag
             monkeypatch.setenv(f"PG{name.upper()}", str(value))
     else:
         monkeypatch.setenv("SHOP_DB", database)
-    return lambda *arguments: [python, "manage.py", *arguments]
+    return lambda *arguments: [sys.executable, "manage.py", *arguments]
 
 
 def output(command: list[str]) -> str:

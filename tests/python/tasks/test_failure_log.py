@@ -16,11 +16,10 @@ def task(**options):
     return lambda function: app.task(name="jobs." + function.__name__, **options)(function)
 """
 DJANGO = """
-import django, importlib
+from django import tasks
 from alkstore.django.tasks import current_job, task_options
-framework = importlib.import_module("django.tasks" if django.VERSION >= (6,) else "django_tasks")
 def task(**options):
-    return lambda function: task_options(**options)(framework.task(function))
+    return lambda function: task_options(**options)(tasks.task(function))
 """
 SETTINGS = """
 INSTALLED_APPS = ["alkstore.django"]

@@ -1,7 +1,5 @@
 """mypy and pyright check the arguments, results and states of tasks."""
 
-from importlib.util import find_spec
-
 import pytest
 
 from tests.python.helpers.type_checkers import CHECKERS, type_errors
@@ -116,6 +114,7 @@ async def main(user: UUID, connection: sqlite3.Connection) -> None:
     app.task(max_attempts="5")  # wrong
 """
 
+# django-tasks has the same API as django.tasks, which has no annotations.
 DJANGO_PROGRAM = """
 from typing import Any, assert_type
 
@@ -145,9 +144,7 @@ result.task.cancel()  # wrong
 
 @pytest.mark.parametrize("checker", CHECKERS)
 def test_type_checkers_report_exactly_the_wrong_calls(checker, tmp_path):
-    programs = {"program.py": PROGRAM}
-    if find_spec("django_tasks"):  # Django 6 has the same API, but without annotations
-        programs["django_program.py"] = DJANGO_PROGRAM
+    programs = {"program.py": PROGRAM, "django_program.py": DJANGO_PROGRAM}
     for name, program in programs.items():
         (tmp_path / name).write_text(program)
     errors = type_errors(checker, tmp_path, strict_mypy=True)

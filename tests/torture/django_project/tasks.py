@@ -1,9 +1,8 @@
 """The tasks and the hook of app_tasks and app_versions, declared with Django's API."""
 
-from importlib import import_module
 from typing import Any
 
-import django
+from django.tasks import task
 
 from alkstore.django import store
 from alkstore.django.tasks import acontinue_with, continue_with, on_dead, task_options
@@ -18,8 +17,6 @@ from tests.torture.app_tasks import (
     run_async,
     run_sync,
 )
-
-task = import_module("django.tasks" if django.VERSION >= (6,) else "django_tasks").task
 
 
 class DjangoApi(Api):

@@ -72,10 +72,7 @@ DJANGO = """
 import hooks
 from django.db import connection
 from alkstore.django.tasks import current_job, task_options
-try:
-    from django.tasks import task
-except ImportError:
-    from django_tasks import task
+from django.tasks import task
 
 def clean_up():
     connection.cursor().execute("SELECT 1")

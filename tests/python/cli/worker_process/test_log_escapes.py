@@ -55,9 +55,10 @@ settings.configure(
     },
 )
 django.setup()
-from alkstore.django.framework import task_finished
+from django import tasks
+from django.tasks.signals import task_finished
 
-@sys.modules["django.tasks" if django.VERSION >= (6,) else "django_tasks"].task
+@tasks.task
 def task():
     fail()
 

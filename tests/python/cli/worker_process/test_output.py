@@ -26,10 +26,7 @@ async def async_send():
     print("sent \\u2713")
 """
 APP = "from alkstore.tasks import App\napp = App()\ntask = app.task\n"
-DJANGO = """
-import django, importlib
-task = importlib.import_module("django.tasks" if django.VERSION >= (6,) else "django_tasks").task
-"""
+DJANGO = "from django.tasks import task\n"
 SETTINGS = """
 import os
 INSTALLED_APPS = ["alkstore.django", "blog"]

@@ -48,10 +48,7 @@ TASKS = {"default": {"BACKEND": "alkstore.django.tasks.AlkstoreBackend"}}
 """
 DJANGO_TASKS = """
 import os
-try:
-    from django.tasks import task
-except ImportError:
-    from django_tasks import task
+from django.tasks import task
 
 @task(takes_context=True)
 def crash(context):

@@ -174,7 +174,6 @@ class Server(TransactionTestCase):
                     assert Note.objects.using("same").count() == 0
 
     @skipUnless(find_spec("psycopg_pool"), "psycopg_pool is not installed")
-    @skipUnless(django.VERSION >= (6, 1), "earlier versions refuse this option")
     def test_the_projects_own_pool_check_runs(self):
         pooled, check = connections["same"], Mock()
         pooled.close()

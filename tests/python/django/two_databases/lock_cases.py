@@ -5,16 +5,12 @@ from contextlib import suppress
 from unittest import skipIf
 
 from django.db import connections, transaction
+from django.tasks import task
 from django.test import TestCase, TransactionTestCase, override_settings
 
 from alkstore import LockHeld
 from alkstore.django import store
 from alkstore.django.testing import run_tasks
-
-try:
-    from django.tasks import task
-except ImportError:
-    from django_tasks import task
 
 held = []
 

@@ -77,11 +77,12 @@ else:
         ALKSTORE_MIDDLEWARE=[f"__main__.{MIDDLEWARE}"] if MIDDLEWARE else [],
     )
     django.setup()
-    framework = import_module("django.tasks" if django.VERSION >= (6,) else "django_tasks")
-    task_options = import_module("alkstore.django.tasks").task_options
+    from django.tasks import task
+
+    from alkstore.django.tasks import task_options
 
     def declare(function, **options):
-        return task_options(**options)(framework.task(function))
+        return task_options(**options)(task(function))
 
 
 import_module("alkstore.worker.time_limits")._GRACE_S = 60

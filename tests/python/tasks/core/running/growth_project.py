@@ -119,14 +119,11 @@ if IS_DJANGO:
     )
     django.setup()
 
+    from django.tasks import task
+
     from alkstore.django import store
     from alkstore.django.execution import routes
     from alkstore.django.tasks import task_options
-
-    if django.VERSION >= (6,):
-        from django.tasks import task
-    else:
-        from django_tasks import task
 
     routes._MAX_ROUTES = 2  # each serial key adds an entry, and a filling cache looks like a leak
     sync_task, async_task = (
