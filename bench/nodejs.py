@@ -3,8 +3,8 @@
     python -m bench nodejs            # three minutes
     python -m bench nodejs --quick    # a smoke test, which changes no page
 
-It installs the peers into build/peers, and needs Linux and an idle machine. A ratio divides the
-package's figure by the peer's in the same round. CPU time is that of the worker and the server.
+It installs the peers into build/peers, and needs Linux, npm and an idle machine. A ratio divides
+the package's figure by the peer's in the same round. CPU time is that of the worker and the server.
 It writes its table into docs/performance.md.
 """
 
@@ -21,6 +21,7 @@ from bench.harness import options, report
 from bench.harness.databases import SETTINGS, Postgres
 from bench.harness.rounds import Figures, interleave, ratio
 from bench.peers import ALKSTORE_NODE, Peer, named
+from tests.harness import nodejs
 from tests.harness.server import Server
 
 GRAPHILE, PG_BOSS = named("graphile-worker"), named("pg-boss")
@@ -75,8 +76,10 @@ def main() -> None:
     parser.add_argument("--quick", action="store_true", help="one short round, as a smoke test")
     args = parser.parse_args()
     rounds = 1 if args.quick else args.rounds
+    if problem := nodejs.problem():
+        sys.exit(problem)
     if not installation.PYTHON.exists():
-        installation.create_environment(sys.executable)  # Only its Node.js is needed.
+        installation.create_environment(sys.executable)  # The table's caption names its Python.
     versions = [f"{peer.name} {installation.install(peer)}" for peer in (GRAPHILE, PG_BOSS)]
     installation.copy_node_package()
     with Server(durable=True, settings=SETTINGS) as server:

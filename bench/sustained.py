@@ -105,7 +105,7 @@ def measure(peer: Peer, load: Load) -> Result:
     result = Result(peer.name, installation.conditions(), 0, [], [])
     try:
         result.title += f" {installation.install(peer)}"
-        result.conditions = installation.conditions()  # the peer may have installed Node.js
+        result.conditions = installation.conditions()  # names Node.js once a peer uses it
         with Server(durable=True) as server:
             database = Postgres(server)
             result.conditions += f", {database.title}"

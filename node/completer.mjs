@@ -98,13 +98,5 @@ export class Completer {
 function groupByCall(entries) {
   const hasTenants = entries.some(({ claim }) => claim.queue !== entries[0].claim.queue);
   if (!hasTenants) return [entries];
-  /** @type {Map<string, Entry[]>} */
-  const groups = new Map();
-  for (const entry of entries) {
-    const key = entry.outcome.outcome === "ack" ? "" : entry.claim.queue;
-    const group = groups.get(key);
-    if (group) group.push(entry);
-    else groups.set(key, [entry]);
-  }
-  return [...groups.values()];
+  return [...Map.groupBy(entries, ({ claim, outcome }) => (outcome.outcome === "ack" ? "" : claim.queue)).values()];
 }

@@ -28,7 +28,7 @@ export function all(db, sql, ...values) {
   let statement = statementsOf.get(db)?.get(sql);
   if (!statement) {
     statement = prepare(db, sql);
-    statementsOf.set(db, (statementsOf.get(db) ?? new Map()).set(sql, statement));
+    statementsOf.getOrInsert(db, new Map()).set(sql, statement);
   }
   try {
     if (statement.reader !== false) return statement.all(...values);

@@ -64,8 +64,7 @@ async function connectPostgres(settings, { schema, listen }) {
     [...servers].find((each) => isDeepStrictEqual(each.settings, settings)) ?? addServer(new PostgresPool(pg, settings), settings);
   const { pool, listener, schemas } = server;
   if (!listen) pool.preparesStatements = false;
-  const db = schemas.get(schema) ?? postgres(pool, listener, schema);
-  schemas.set(schema, db);
+  const db = schemas.getOrInsertComputed(schema, () => postgres(pool, listener, schema));
   server.workers++;
   async function close() {
     if (--server.workers > 0) return;

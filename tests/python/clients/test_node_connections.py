@@ -16,15 +16,15 @@ from tests.harness.pgbouncer import PgBouncer
 from tests.harness.server import Server
 from tests.python.clients.example_workers import EXAMPLES, ExampleWorker
 from tests.python.helpers.languages import output
-from tests.python.helpers.nodejs import NODE_24, add_package, section, snippet
+from tests.python.helpers.nodejs import add_package, section, snippet
 from tests.python.helpers.tiers import on_postgres, on_sqlite
 from tests.python.helpers.workers import execute, is_gone
 
-# Each driver's Node.js, its import, and its name in the guide's table.
+# Each driver's import, and its name in the guide's table.
 DRIVERS = {
-    "node:sqlite": (NODE_24, "{ DatabaseSync }", "`node:sqlite`"),
-    "better-sqlite3": ("node", "Database", "better-sqlite3"),
-    "libsql": ("node", "Database", "`@libsql/client`"),
+    "node:sqlite": ("{ DatabaseSync }", "`node:sqlite`"),
+    "better-sqlite3": ("Database", "better-sqlite3"),
+    "libsql": ("Database", "`@libsql/client`"),
 }
 
 
@@ -39,11 +39,11 @@ def webhooks(store):
 
 
 def with_driver(driver, code):
-    """Return a program whose `open` is the guide's function for this driver, and its Node.js."""
-    node, name, title = DRIVERS[driver]
+    """Return a program whose `open` is the guide's function for this driver."""
+    name, title = DRIVERS[driver]
     [row] = [line for line in section("SQLite").splitlines() if line.startswith(f"| {title}")]
     function = row.split("|")[2].split("`")[1].replace('"app.db"', "target")
-    return f'import {name} from "{driver}"; const open = {function};\n{code}', node
+    return f'import {name} from "{driver}"; const open = {function};\n{code}'
 
 
 @on_sqlite
@@ -67,7 +67,7 @@ def test_handlers_write_to_the_workers_file_with_its_driver(driver, run, store, 
           await assert.rejects(job.setResult(1), /history/); // The worker must roll this back.
           await (previous = previous.then(() => send(job)));
         }, { concurrency: 4 });"""
-    assert run(*with_driver(driver, code)) == ("", "")
+    assert run(with_driver(driver, code)) == ("", "")
     assert execute(store, "SELECT * FROM sent ORDER BY 1") == [(job, "bigint") for job in jobs]
     assert select("job_id", "jobs") == []
     assert execute(store, "PRAGMA integrity_check") == [("ok",)]
@@ -97,7 +97,7 @@ def test_a_locked_file_blocks_neither_the_start_nor_the_event_loop(
         await sleep(100);
         db.exec("COMMIT");
         await worker;"""
-    assert run(*with_driver(driver, code), target=copy) == ("0\n", "")
+    assert run(with_driver(driver, code), target=copy) == ("0\n", "")
     with closing(sqlite3.connect(copy)) as connection:
         assert connection.execute("PRAGMA journal_mode").fetchone() == ("wal",)
 
@@ -113,7 +113,7 @@ def test_the_applications_connection_is_refused_and_left_as_it_is(driver, run):
           await assert.rejects(runJobs(shared, 1), /same connection twice.* opens a new/);
         }
         assert.equal(db.prepare("PRAGMA busy_timeout").all()[0].timeout, 1234);"""
-    assert run(*with_driver(driver, code)) == ("", "")
+    assert run(with_driver(driver, code)) == ("", "")
 
 
 @on_sqlite
@@ -135,7 +135,7 @@ def test_a_path_is_refused(run):
 @on_sqlite
 def test_the_typescript_example_needs_no_driver_for_sqlite(tmp_path, target, webhooks, receiver):
     add_package(shutil.copytree(EXAMPLES / "typescript", tmp_path / "typescript"))
-    command = [NODE_24, "--no-warnings", tmp_path / "typescript/worker.mts"]
+    command = ["node", tmp_path / "typescript/worker.mts"]
     job_id = webhooks.enqueue({"url": receiver.url, "body": "hello"})
     with ExampleWorker("typescript", command, target, tmp_path / "log") as worker:
         try:

@@ -8,7 +8,6 @@ import psycopg
 import pytest
 
 from alkstore._engines.installers import installer
-from tests.python.helpers.nodejs import NODE_24
 from tests.python.helpers.tiers import on_postgres, on_sqlite
 from tests.python.helpers.workers import is_gone
 
@@ -64,8 +63,7 @@ def test_an_unusable_handler_or_queue_is_refused_before_any_claim(run_node, webh
 
 
 @on_postgres
-@pytest.mark.parametrize("node", ["node", NODE_24], ids=["system", "24"])
-def test_a_jobs_context_reaches_no_other_job(node, run_node, store):
+def test_a_jobs_context_reaches_no_other_job(run_node, store):
     store.queue("webhooks").enqueue_batch(range(100))
     code = """
         import { AsyncLocalStorage } from "node:async_hooks";
@@ -78,7 +76,7 @@ def test_a_jobs_context_reaches_no_other_job(node, run_node, store):
           assert.equal(customer.getStore(), job.payload);
         }, { concurrency: 3 }));
         console.log(seen.length, ...new Set(seen));"""
-    assert run_node(code, node) == ("100 application\n", "")
+    assert run_node(code) == ("100 application\n", "")
 
 
 def test_retry_sets_the_delay_and_uses_an_attempt(run_node, clock, store):

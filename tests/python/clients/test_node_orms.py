@@ -6,7 +6,7 @@ import pytest
 
 from tests.python.clients.example_workers import NODE_MODULES
 from tests.python.helpers.languages import output
-from tests.python.helpers.nodejs import NODE_24, section, snippet
+from tests.python.helpers.nodejs import section, snippet
 from tests.python.helpers.tiers import on_postgres, on_sqlite
 from tests.python.helpers.workers import execute
 
@@ -103,9 +103,10 @@ process.exit();
 def generate_prisma_client(folder, engine):
     provider = "postgresql" if engine == "postgres" else "sqlite"
     (folder / "schema.prisma").write_text(PRISMA_SCHEMA % provider)
+    # The command's version must be that of @prisma/client: Prisma 8 has other packages.
     # Generating a client needs neither the engine for migrations nor any download.
     offline = {"PRISMA_SCHEMA_ENGINE_BINARY": "/bin/false", "CHECKPOINT_DISABLE": "1"}
-    output(NODE_24, NODE_MODULES / "prisma/build/index.js", "generate", cwd=folder, **offline)
+    output("node", NODE_MODULES / "prisma/build/index.js", "generate", cwd=folder, **offline)
 
 
 @pytest.mark.parametrize(

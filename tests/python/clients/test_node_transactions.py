@@ -5,7 +5,7 @@ from zoneinfo import ZoneInfo
 
 import pytest
 
-from tests.python.helpers.nodejs import NODE_24, snippet
+from tests.python.helpers.nodejs import snippet
 from tests.python.helpers.tiers import on_postgres, on_sqlite
 from tests.python.helpers.workers import execute
 
@@ -35,15 +35,15 @@ def test_enqueue_joins_the_clients_transaction(run_node, store, select):
 
 @on_sqlite
 @pytest.mark.parametrize(
-    ("node", "opener"),
+    "opener",
     [
-        (NODE_24, '(await import("node:sqlite")).DatabaseSync'),
-        ("node", "BetterSqlite"),
-        ("node", '(await import("libsql")).default'),
+        '(await import("node:sqlite")).DatabaseSync',
+        "BetterSqlite",
+        '(await import("libsql")).default',
     ],
     ids=["node:sqlite", "better-sqlite3", "libsql"],
 )
-def test_enqueue_and_ack_join_a_sqlite_transaction(node, opener, run_node, select):
+def test_enqueue_and_ack_join_a_sqlite_transaction(opener, run_node, select):
     code = f"""
         const Driver = {opener};
         const [db, soon] = [new Driver(target), {{ backoff_base_s: 0 }}];
@@ -59,7 +59,7 @@ def test_enqueue_and_ack_join_a_sqlite_transaction(node, opener, run_node, selec
           assert.throws(() => job.ack(db), /needs an open transaction/);
           inTransaction(job.counted_attempt === 1 ? "ROLLBACK" : "COMMIT", () => job.ack(db));
         }}, {{ burst: true }});"""
-    printed, log = run_node(code, node)
+    printed, log = run_node(code)
     assert printed == '"kept"\n' * 2
     assert log.endswith(
         "1 failed: the handler called job.ack, but its transaction did not commit\n"
