@@ -29,7 +29,12 @@ export class JobCalls {
     this.#signal = signal;
   }
 
-  /** @type {<T>(name: string, call: (db: Database, claim: Claim) => Promise<T>) => Promise<T>} */
+  /**
+   * @template T
+   * @param {string} name
+   * @param {(db: Database, claim: Claim) => Promise<T>} call
+   * @returns {Promise<T>}
+   */
   read(name, call) {
     const { db, log, handlerTurns } = this.#context;
     const lease = this.#lease;
@@ -54,7 +59,13 @@ export class JobCalls {
     );
   }
 
-  /** @type {<T>(name: string, call: (db: Database, claim: Claim) => Promise<T | false>) => Promise<T>} Throws if it is refused. */
+  /**
+   * Throws if it is refused.
+   * @template T
+   * @param {string} name
+   * @param {(db: Database, claim: Claim) => Promise<T | false>} call
+   * @returns {Promise<T>}
+   */
   async write(name, call) {
     const result = await this.read(name, call);
     return result === false ? this.#refuse(name) : result;
@@ -79,7 +90,12 @@ export class JobCalls {
     return this.required(result.then(record));
   }
 
-  /** @type {<T>(write: Promise<T>) => Promise<T>} If the handler ends before this write, the write's error fails the attempt. */
+  /**
+   * If the handler ends before this write, the write's error fails the attempt.
+   * @template T
+   * @param {Promise<T>} write
+   * @returns {Promise<T>}
+   */
   required(write) {
     const tracked = write.finally(() => {
       this.#pending?.delete(tracked);
@@ -90,7 +106,12 @@ export class JobCalls {
     return tracked;
   }
 
-  /** @type {<T>(write: Promise<T>) => Promise<T>} The outcome waits for this write too, but nobody has to handle its error. */
+  /**
+   * The outcome waits for this write too, but nobody has to handle its error.
+   * @template T
+   * @param {Promise<T>} write
+   * @returns {Promise<T>}
+   */
   optional(write) {
     this.required(write.catch(() => {}));
     return write;

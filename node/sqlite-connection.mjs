@@ -73,7 +73,12 @@ export class SqliteFile {
     });
   }
 
-  /** @type {<T>(run: () => T) => Promise<T>} Runs a function in a transaction. */
+  /**
+   * Runs a function in a transaction.
+   * @template T
+   * @param {() => T} run
+   * @returns {Promise<T>}
+   */
   write(run) {
     return whenUnlocked(() => {
       if (!this.#hasWal) this.#turnOnWal();

@@ -67,7 +67,11 @@ export class Semaphore {
     this.#timeoutMs = timeoutMs;
   }
 
-  /** @type {<T>(call: () => Promise<T>) => Promise<T>} */
+  /**
+   * @template T
+   * @param {() => Promise<T>} call
+   * @returns {Promise<T>}
+   */
   async run(call) {
     if (this.#free > 0) this.#free--;
     else await this.#waitForTurn();
