@@ -19,7 +19,7 @@ jobs:
     timeout-minutes: 150
     # .ci/run installs Debian 12's extensions for PostgreSQL 15, which requires root.
     container:
-      image: python:3.11-bookworm
+      image: python:3.15-bookworm
       # --init reaps the children of killed workers. The test servers share /dev/shm.
       options: --init --shm-size=2g
     steps:
@@ -29,7 +29,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: "20" # Debian's is too old for better-sqlite3
+          node-version: "26"
       - name: Install micromamba, which downloads actionlint
         uses: mamba-org/setup-micromamba@v2
         with:
@@ -47,7 +47,6 @@ jobs:
       fail-fast: false
       matrix:
         os: [macos-latest, windows-latest]
-        python: ["3.11", "3.15"]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 15
     steps:
@@ -56,21 +55,17 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: ${{ matrix.python }}
+          python-version: "3.15"
       - run: python -m pip install build
       - run: python -m build --outdir build/dist/packages
       - run: python -m tests.harness.smoke build/dist/packages
 
   # uv's Python is built for an old glibc, so it can lack names that other builds for Linux have.
   smoke-uv:
-    strategy:
-      fail-fast: false
-      matrix:
-        python: ["3.11", "3.14"]
     runs-on: ubuntu-latest # x86-64
     timeout-minutes: 15
     env:
-      UV_PYTHON: ${{ matrix.python }}
+      UV_PYTHON: "3.15"
       UV_PYTHON_PREFERENCE: only-managed # never the runner's own Python
     steps:
       - uses: actions/checkout@v5

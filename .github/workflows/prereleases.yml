@@ -14,7 +14,7 @@ jobs:
     timeout-minutes: 60
     # The tests install Debian 12's packages for PostgreSQL 15, which requires root.
     container:
-      image: python:3.14-bookworm
+      image: python:3.15-bookworm
       # --init reaps the children of killed workers. The test servers share /dev/shm.
       options: --init --shm-size=2g
     steps:
