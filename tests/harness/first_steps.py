@@ -16,6 +16,7 @@ from tests.harness.server import free_port, system_servers
 
 README = Path("README.md").read_text(encoding="utf-8")
 QUESTION = "Run it now? [y/N] "
+INSTALL = 'sudo make install PYTHON="$(command -v python3)"'
 STARTED_AT = time.monotonic()
 
 
@@ -72,8 +73,16 @@ def expect_no_file_of_root() -> None:
     expect(not found, "no file of root in the checkout", "\n".join(found))
 
 
-def install_without_postgres() -> None:
+def install_with_debians_python() -> None:
+    """sudo resets PATH, so make finds Debian's Python instead of the user's."""
     output = run("sudo make install", succeeds=False)
+    advice = re.search(r"needs Python .* but /usr/bin/python3 is .* make PYTHON=", output)
+    expect(advice and "Traceback" not in output, "advice to select another Python", output)
+    expect_no_file_of_root()
+
+
+def install_without_postgres() -> None:
+    output = run(INSTALL, succeeds=False)
     expect("PG_CONFIG=" in output and not Path("/extension").exists(), "advice", output)
     expect_no_file_of_root()
 
@@ -90,6 +99,13 @@ def get_the_test_packages() -> None:
     expect("apt-get" not in output, "that no package is missing", output)
 
 
+def accept_the_offer_of_a_package() -> None:
+    run("sudo dpkg --remove sqlite3")
+    output = run_at_a_terminal("make test-packages")
+    expect(output.count(QUESTION) == 1, "one offer to install packages", output)
+    run("sqlite3 --version")
+
+
 def start_postgres() -> None:
     """Start Debian's server, with the database `app` that the README assumes."""
     cluster, user = f"{max(system_servers())} main", os.environ["USER"]
@@ -103,8 +119,8 @@ def start_postgres() -> None:
 
 
 def use_the_extension() -> None:
-    expect("`sudo make install`" in README, "that the README has this command")
-    run("sudo make install")
+    expect(f"`{INSTALL}`" in README, "that the README has this command")
+    run(INSTALL)
     expect_no_file_of_root()
     run("psql -c 'CREATE EXTENSION alkstore'")
     loop = blocks("sql")[0]
@@ -137,10 +153,12 @@ def run_the_python_examples() -> None:
 def main() -> None:
     if Path.cwd() != Path(CHECKOUT):
         sys.exit(__doc__)
+    install_with_debians_python()
     install_without_postgres()
     output = run_at_a_terminal("make demo")
-    expect(output.count(QUESTION) == 1, "one offer to install packages", output)
+    expect("apt-get" not in output, "that the demo needs no system package", output)
     get_the_test_packages()
+    accept_the_offer_of_a_package()
     start_postgres()
     use_the_extension()
     run_the_python_examples()

@@ -3,9 +3,10 @@
     python3 -m tests.harness.minimal_debian [--suite trixie] COMMAND...
 
 debootstrap makes the system from this machine's Debian mirror, by default in the same suite, and
-pip gets this machine's index. The system has only make, Python and sudo, which needs no password.
-It shares the network, so packages start no services in it. The tool needs root, and deletes the
-system afterwards.
+pip gets this machine's index. The system has only make, Debian's Python and sudo, which needs no
+password. Debian's Python is too old for alkstore, so the user's PATH starts with one from
+conda-forge in the home directory. The system shares the network, so packages start no services in
+it. The tool needs root and micromamba, and deletes the system afterwards.
 """
 
 import argparse
@@ -23,6 +24,8 @@ from tests.harness.system_packages import debian_source
 ROOT = Path(__file__).resolve().parents[2]
 USER = "reader"
 CHECKOUT = f"/home/{USER}/alkstore"
+PYTHON_VERSION = "3.15"
+PYTHON_PREFIX = f"/home/{USER}/python"
 PACKAGES = "ca-certificates,make,python3,sudo"
 CERTIFICATES = "/etc/ssl/certs/ca-certificates.crt"
 
@@ -87,6 +90,14 @@ def create(system: Path, suite: str | None) -> None:
     write(system, f"/etc/sudoers.d/{USER}", f"{keep}{USER} ALL=(ALL) NOPASSWD: ALL\n", 0o440)
 
 
+def install_python(system: Path) -> None:
+    # Copies, because a new owner for hard links would also apply to micromamba's cache.
+    command = ["micromamba", "create", "--quiet", "--yes", "--always-copy"]
+    prefixes = ["--prefix", f"{system}{PYTHON_PREFIX}", "--relocate-prefix", PYTHON_PREFIX]
+    packages = ["--override-channels", "--channel", "conda-forge", f"python={PYTHON_VERSION}"]
+    subprocess.run([*command, *prefixes, *packages], check=True)
+
+
 def add_user(system: Path) -> None:
     """Create the user, with the files that a clone of the working tree would have."""
     listing = [
@@ -115,12 +126,14 @@ def main() -> int:
     options = parser.parse_args()
     if os.geteuid() != 0:
         sys.exit("debootstrap needs root.")
+    if not shutil.which("micromamba"):
+        sys.exit(f"micromamba must be on PATH, to install Python {PYTHON_VERSION}.")
     os.environ["PATH"] += ":/usr/sbin:/sbin"
     environment = {
         "HOME": f"/home/{USER}",
         "USER": USER,
         "LANG": "C.UTF-8",
-        "PATH": "/usr/local/bin:/usr/bin:/bin",
+        "PATH": f"{PYTHON_PREFIX}/bin:/usr/local/bin:/usr/bin:/bin",
         **{name: os.environ[name] for name in _PROXY_VARIABLES if name in os.environ},
         **pip_environment(),
     }
@@ -130,6 +143,7 @@ def main() -> int:
     with tempfile.TemporaryDirectory(prefix="alkstore-debian-", dir="/var/tmp") as folder:
         system = Path(folder, "system")
         create(system, options.suite)
+        install_python(system)
         add_user(system)
         return enter(system, *as_user, "env", "-i", "-C", CHECKOUT, *variables, *options.command)
 
