@@ -4,6 +4,9 @@
 
 The first run creates a Wine prefix in build/wine, with Python from conda-forge. Every run installs
 a new wheel, and afterwards ends the processes of that prefix. Checkouts share nothing.
+
+ALKSTORE_TEST_WINDOWS_PYTHON=3.14 selects another version, even one that the package does not
+support. Use it where a mirror of conda-forge lacks the default version for Windows.
 """
 
 import fcntl
@@ -21,11 +24,12 @@ PREFIX = ROOT / "build" / "wine"
 DRIVE_C = PREFIX / "drive_c"
 WHEELS = DRIVE_C / "wheels"
 READY_VARIABLE = "ALKSTORE_TEST_WINE"
+VERSION_VARIABLE = "ALKSTORE_TEST_WINDOWS_PYTHON"
 
-PYTHON_VERSION = "3.11"  # 3.13 needs parts of CopyFile2 and WMI that Wine 8.0 lacks
+PYTHON_VERSION = os.environ.get(VERSION_VARIABLE, "3.15")
 EXTRAS = "[django,postgres,reload,tasks,web]"
 # pip evaluates environment markers for the host, even when it downloads for another platform.
-CONDITIONAL_PACKAGES = ["colorama", "django-tasks"]
+CONDITIONAL_PACKAGES = ["colorama"]
 
 _DISABLED = [
     "explorer.exe",  # the desktop
@@ -34,6 +38,13 @@ _DISABLED = [
     "winedbg.exe",  # would start after a crash
     "winemenubuilder.exe",  # would change the developer's desktop menus
 ]
+# Without these, the standard library uses its portable code.
+_HIDE_WINE_GAPS = """\
+import _winapi, sys
+
+del _winapi.CopyFile2  # for shutil.copy2(); Wine 8.0 lacks the function
+sys.modules["_wmi"] = None  # for platform.uname(); Wine 8.0 lacks VariantToString
+"""
 _PIP = [sys.executable, "-m", "pip", "--quiet"]
 _INSTALL = ["wine", "python", "-m", "pip", "--isolated", "install", "--no-compile", "--no-index"]
 
@@ -104,6 +115,8 @@ def _create_prefix() -> None:
 def _install_python() -> None:
     create = ["micromamba", "create", "--yes", "--platform=win-64", "--prefix", DRIVE_C / "py"]
     _run(*create, "--override-channels", "--channel=conda-forge", f"python={PYTHON_VERSION}")
+    # In Lib, because a virtual environment does not read the base installation's site-packages.
+    (DRIVE_C / "py/Lib/sitecustomize.py").write_text(_HIDE_WINE_GAPS)
     _run("wine", r"C:\py\python.exe", "-m", "venv", r"C:\venv")
 
 
@@ -111,11 +124,13 @@ def _install_package(*, with_dependencies: bool) -> None:
     shutil.rmtree(WHEELS, ignore_errors=True)
     _run(*_PIP, "wheel", "--no-deps", "--wheel-dir", WHEELS, ROOT)
     [wheel] = WHEELS.iterdir()
+    any_python = ["--ignore-requires-python"] if VERSION_VARIABLE in os.environ else []
     if with_dependencies:
         tags = ["--platform=win_amd64", f"--python-version={PYTHON_VERSION}", "--only-binary=:all:"]
-        _run(*_PIP, "download", *tags, "--dest", WHEELS, f"{wheel}{EXTRAS}", *CONDITIONAL_PACKAGES)
+        packages = [f"{wheel}{EXTRAS}", *CONDITIONAL_PACKAGES]
+        _run(*_PIP, "download", *tags, *any_python, "--dest", WHEELS, *packages)
     options = [] if with_dependencies else ["--force-reinstall", "--no-deps"]
-    _run(*_INSTALL, *options, "--find-links", r"C:\wheels", f"alkstore{EXTRAS}")
+    _run(*_INSTALL, *options, *any_python, "--find-links", r"C:\wheels", f"alkstore{EXTRAS}")
 
 
 def main(command: list[str]) -> int:
@@ -127,7 +142,7 @@ def main(command: list[str]) -> int:
     if missing := [name for name in ("wine", "ld", "micromamba") if not shutil.which(name)]:
         raise SystemExit(f"The Windows tests need {' and '.join(missing)} on PATH.")
     stamp = PREFIX / "made-of"
-    recipe = Path(__file__).read_text() + (ROOT / "pyproject.toml").read_text()
+    recipe = PYTHON_VERSION + Path(__file__).read_text() + (ROOT / "pyproject.toml").read_text()
     PREFIX.parent.mkdir(exist_ok=True)
     with open(f"{PREFIX}.lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # runs in the same checkout take turns

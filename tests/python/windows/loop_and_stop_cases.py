@@ -238,7 +238,7 @@ select.enqueue()
 
 class Django(Cases, unittest.TestCase):
     command = ("django", "alkstore_worker")
-    prelude = "from django_tasks import task\n"
+    prelude = "from django.tasks import task\n"
     hooks = (
         "settings.py",
         "ALKSTORE_LIFESPANS = ['shop.tasks.async_lifespan']\n"

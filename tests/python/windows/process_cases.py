@@ -201,7 +201,7 @@ class Cases:
 
 
 class Django(Cases, unittest.TestCase):
-    prelude = "from django_tasks import task"
+    prelude = "from django.tasks import task"
     command = ("django", "alkstore_worker")
 
 
