@@ -4,6 +4,7 @@ Give each new step a weight in MIXED_WEIGHTS. If it adds a feature of jobs, add 
 """
 
 import inspect
+from annotationlib import Format
 from collections import Counter, defaultdict
 from collections.abc import Callable, Sequence
 from itertools import combinations
@@ -78,7 +79,7 @@ def step_names(machine: type[StateMachine]) -> set[str]:
     """Return the names of the methods that need only a Random and return nothing."""
 
     def is_step(method: Callable[..., Any]) -> bool:
-        signature = inspect.signature(method)
+        signature = inspect.signature(method, annotation_format=Format.STRING)
         required = [p.annotation for p in signature.parameters.values() if p.default is p.empty]
         return required[1:] == ["Random"] and signature.return_annotation == "None"
 

@@ -4,6 +4,7 @@ import asyncio
 import inspect
 import math
 import pkgutil
+from annotationlib import Format
 from contextlib import closing
 from datetime import UTC, date, datetime, timedelta
 from functools import partial
@@ -149,7 +150,8 @@ def test_every_duration_parameter_is_annotated_as_one(parameters):
     options = {name: hint for kind in kinds for name, hint in get_type_hints(kind).items()}
     for path, name in parameters:
         value = pkgutil.resolve_name(path)
-        parameter = inspect.signature(get_origin(value) or value).parameters.get(name)
+        signature = inspect.signature(get_origin(value) or value, annotation_format=Format.STRING)
+        parameter = signature.parameters.get(name)
         if parameter is None:
             assert options[name] == Duration | None
         else:

@@ -169,13 +169,13 @@ def test_only_a_third_party_tasks_module_may_fail_to_import(blog, monkeypatch):
     Path("site-packages/other/tasks.py").write_text("import missing_queue")
     monkeypatch.setenv("PYTHONPATH", f"{ROOT / 'python'}:site-packages")
     Path("src/blog/settings.py").write_text(f"{SETTINGS}INSTALLED_APPS.insert(0, 'other')")
-    Path("src/blog/tasks.py").write_text("import typo")
+    Path("src/blog/tasks.py").write_text("import missing_helper")
     command = [*DJANGO_ADMIN, "alkstore_worker", "--burst", *PROJECT]
     done = subprocess.run(command, capture_output=True, text=True, timeout=120)
     assert "skipped other.tasks, which cannot be imported" in done.stderr
     assert (done.returncode, done.stderr.splitlines()[-1]) == (
         1,
-        "ModuleNotFoundError: No module named 'typo'",
+        "ModuleNotFoundError: No module named 'missing_helper'",
     )
 
 
