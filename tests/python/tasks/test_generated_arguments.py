@@ -90,8 +90,6 @@ def assert_restored(text, annotation, expected):
     assert dump(restored, exclude_unset=True) == dump(expected, exclude_unset=True)
 
 
-# Hypothesis miscounts the references to its own random generator.
-@pytest.mark.filterwarnings("ignore:It looks like `register_random` was passed an object")
 @settings(max_examples=60, deadline=None, derandomize=True, database=None)
 @given(st.lists(st.sampled_from(list(WRAPPERS)), max_size=4))
 def test_a_task_gets_what_was_passed_or_an_error_names_the_field(names):

@@ -71,13 +71,6 @@ def run_long_query(job):
             note("cleanups", connection.execute("SELECT 1").fetchone())
 
 
-def run_long_query_as_before_psycopg_3_3_6(job):
-    import psycopg
-
-    psycopg.connection._INTERRUPTED = KeyboardInterrupt
-    run_long_query(job)
-
-
 async def await_long_query(job):
     import psycopg
 

@@ -133,7 +133,8 @@ def _copy(source: Any, target: Any, schema: str) -> dict[str, int]:
                 f"{side} has alkstore {version}, but this package is version {SCHEMA_VERSION}; "
                 "bring both databases to the package's version with `alkstore install`"
             )
-    _check_claims(source)
+    [(now,)] = source.execute("SELECT now FROM __alkstore_clock")  # fails after an earlier move
+    _check_claims(source, now)
     # Dropping the stand-ins (queue/stand_ins.sql), which have all lapsed, unblocks their keys.
     source.execute("INSERT INTO __alkstore_bury(id) SELECT id FROM __alkstore_job_2 WHERE id < 0")
     tables = ", ".join(prefix + table for table in _TABLES)
@@ -149,15 +150,14 @@ def _copy(source: Any, target: Any, schema: str) -> dict[str, int]:
     return moved
 
 
-def _check_claims(source: Any) -> None:
+def _check_claims(source: Any, now: int) -> None:
     """Refuse a file on which a handler may still be running."""
     [(in_flight,)] = source.execute("SELECT count(*) FROM __alkstore_held WHERE id > 0")
     if in_flight:
         raise AlkstoreError(f"the file has jobs in flight ({in_flight}); stop its workers first")
     stopping = """
-        SELECT job_id, worker_id FROM __alkstore_jobs_by_stand_in
-        WHERE claim_expires_at >= (SELECT now FROM __alkstore_clock)"""
-    for job_id, worker_id in source.execute(stopping).fetchall():
+        SELECT job_id, worker_id FROM __alkstore_jobs_by_stand_in WHERE claim_expires_at >= ?"""
+    for job_id, worker_id in source.execute(stopping, [now]).fetchall():
         raise AlkstoreError(
             f"worker {worker_id!r} may still be running the removed job {job_id}; stop the worker, "
             "and then end its claims with `alkstore end-claims`"
