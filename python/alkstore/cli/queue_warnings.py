@@ -1,14 +1,11 @@
-"""Warnings about queue names that are probably misspelled, and about paused queues.
-
-Queues and streams exist only through their contents, so an unknown name is never an error. The
-lookups are best effort: a role that may not read the views gets no warning.
-"""
+"""Warnings that a command has changed a queue that is paused, or that nothing uses."""
 
 import argparse
 from contextlib import suppress
 
 from .._ops.jobs.job_order import has_tenants
 from .._ops.pauses import describe_pause, paused_queues, pausing
+from .._ops.text.invocation import as_invoked
 from .._ops.views import Views
 from .arguments import describe_queue, open_views, queue_name
 from .errors import expected_errors
@@ -28,11 +25,12 @@ def warn_if_paused(views: Views, queue: str) -> None:
 
 
 def warn_if_unknown_queue(options: argparse.Namespace) -> None:
-    """Warn after a command has stored a setting for a queue that may be misspelled."""
+    """Warn if the queue shows no sign of use. A role that cannot read the views gets no warning."""
     queue = queue_name(options)
     with suppress(*expected_errors()), open_views(options) as views:
-        if (queue,) in [*views.rows(_RECORDED_QUEUES, ())] or has_tenants(views, queue):
+        recorded = {name for (name,) in views.rows(_RECORDED_QUEUES, ())}
+        if queue in recorded or has_tenants(views, queue):
             return
         if not any([*views.rows(sql, (queue,))] for sql in (_HAS_JOBS, _HAS_HISTORY)):
-            advice = "check the name with `alkstore stats`"
+            advice = as_invoked("check the name with `alkstore stats`")
             warn(f"{describe_queue(options)} has no jobs or workers; {advice}")
