@@ -81,9 +81,7 @@ def test_the_log_shows_the_job_and_exit_status_of_a_failed_command(
     with caplog.at_level("INFO", "alkstore"):
         job = dead_job(store, command)
     output = [record.message for record in caplog.records if "attempt" in record.message]
-    assert output == [
-        f"job {job.id} in queue 'q' failed permanently and is dead after attempt 1: {ended}"
-    ]
+    assert output == [f"job {job.id} in queue 'q' failed permanently after attempt 1: {ended}"]
 
 
 def test_an_error_continues_after_a_nul(store: Store) -> None:

@@ -92,8 +92,7 @@ def test_a_failing_command_is_retried_and_its_error_is_logged(store: Store, star
         "attempt 1",
         f"job {job_id} in queue 'q', attempt 1: retry requested: exit status 1: attempt 1",
         "attempt 2",
-        f"job {job_id} in queue 'q' failed permanently and is dead after attempt 2: "
-        "exit status 1: attempt 2",
+        f"job {job_id} in queue 'q' failed permanently after attempt 2: exit status 1: attempt 2",
         "shutting down; handlers still running: 0",
     ]
 

@@ -215,8 +215,8 @@ class Log(logging.Handler):
     def emit(self, entry):
         if found := re.match(r"task (\w+) \(.*?\) (?:was )?(\w+)", entry.getMessage()):
             record(found[1], "log", found[2])
-        if found := re.search(r"job (\d+)\b.* is dead", entry.getMessage()):
-            record(int(found[1]), "logged as dead", "yes")
+        if found := re.search(r"job (\d+)\b.* failed permanently after", entry.getMessage()):
+            record(int(found[1]), "logged as final", "yes")
         if found := re.search(r"job (\d+)\b.* an exception during its cleanup", entry.getMessage()):
             record(int(found[1]), "cleanup error", "yes")
 

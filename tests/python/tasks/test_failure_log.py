@@ -1,9 +1,8 @@
-"""A failed attempt of a task logs one message, with the stored time of its retry."""
+"""A failed attempt of a task logs one message."""
 
 import re
 import subprocess
 import sys
-from datetime import datetime
 
 import pytest
 
@@ -74,14 +73,11 @@ def check_log(store, folder, command):
         assert found[0].startswith(f"{level} task jobs.{name} (job {job_id}, attempt 1) ")
         released = {
             "raises": ", attempt 1: the handler raised an exception",
-            "dies": " failed permanently and is dead after attempt 1: for good",
+            "dies": " failed permanently after attempt 1: for good",
         }
         assert name not in released or f"job {job_id} in queue 'default'{released[name]}" in log
         frame = "Traceback" if name == "hangs_async" else f", in {name}\n"
         assert (frame in found[0]) == (name in TRACED), found[0]
-        times = [*map(datetime.fromisoformat, re.findall(r"retry at (\S+Z)", found[0]))]
-        status = queue.get_status(job_id)
-        assert times == ([] if name in ("dies", "succeeds") else [status.run_at]), found[0]
 
 
 @modes

@@ -154,12 +154,12 @@ def test_attempts_are_logged_and_the_traceback_is_stored(app, caplog):
     with caplog.at_level(logging.DEBUG, "alkstore.tasks"):
         app.worker(burst=True).run()
     lines = [(r.levelname, r.getMessage()) for r in caplog.records if r.name == "alkstore.tasks"]
-    assert [(level, re.sub(r"\d+\.\d+ s|\S+Z", "T", text)) for level, text in lines] == [
+    assert [(level, re.sub(r"\d+\.\d+ s", "T", text)) for level, text in lines] == [
         ("DEBUG", "task flaky (job 1, attempt 1) started"),
         (
             "WARNING",
-            "task flaky (job 1, attempt 1) failed with ValueError after T in queue 'default', "
-            "retry at T: ValueError: no route "
+            "task flaky (job 1, attempt 1) failed with ValueError after T in queue 'default': "
+            "ValueError: no route "
             "(job 1 in queue 'default', attempt 1: the handler raised an exception)",
         ),
         ("DEBUG", "task flaky (job 1, attempt 2) started"),

@@ -25,7 +25,7 @@ def _log_nothing(*_):
 
 
 def _route(job):
-    """Like a task's route, this makes the exception wait for the database's reply."""
+    """Like a task's route, this one logs each attempt under a name."""
     return Route(write_async if job.payload["is_async"] else write)._named("write", _log_nothing)
 
 

@@ -210,7 +210,7 @@ def test_retry_sets_the_delay_and_fail_moves_the_job_to_the_dead_letter_queue(
         (2, "not yet"),
         (1, "never"),
     ]
-    assert [" is dead " in text for text in warnings(caplog)] == [True, True]
+    assert ["failed permanently" in text for text in warnings(caplog)] == [True, True]
 
 
 class Sender:

@@ -72,8 +72,7 @@ def test_an_exception_retries_the_job_and_stores_the_error(
     assert record(queue, job_id).last_error == "ValueError: attempt 2"
     assert warnings(caplog) == [
         f"job {job_id} in queue 'q', attempt 1: the handler raised an exception",
-        f"job {job_id} in queue 'q' failed permanently and is dead after attempt 2: "
-        "ValueError: attempt 2",
+        f"job {job_id} in queue 'q' failed permanently after attempt 2: ValueError: attempt 2",
     ]
     assert "raise ValueError" in caplog.text
 
@@ -110,7 +109,7 @@ def test_fail_moves_the_job_to_the_dead_letter_queue_and_retry_sets_the_delay(
         job = record(queue, job_id)
         assert (job.state, job.retry_error) == ("pending", error)
         assert timedelta(seconds=580) < job.run_at - datetime.now(UTC) <= timedelta(seconds=601)
-    assert [" is dead " in text for text in warnings(caplog)] == [True, True]
+    assert ["failed permanently" in text for text in warnings(caplog)] == [True, True]
 
 
 @on_sqlite

@@ -37,14 +37,6 @@ def test_lines_match_the_standard_formatter(line_format, settings):
         assert handler.format(record(**attributes)) == standard.format(record(**attributes))
 
 
-def test_the_date_is_formatted_once_per_second():
-    handler, converted = StreamHandler(_FORMAT), []
-    handler.formatter.converter = lambda at: converted.append(at) or time.gmtime(at)
-    for created in (1.0, 1.5, 1.9, 2.0):
-        handler.format(record(created=created))
-    assert converted == [1.0, 2.0]
-
-
 def test_an_application_can_replace_the_formatter_and_add_a_filter(capsys):
     handler = StreamHandler(_FORMAT)
     handler.setFormatter(logging.Formatter("\x1b[1m%(message)s"))

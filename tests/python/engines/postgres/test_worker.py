@@ -342,7 +342,7 @@ def test_grant_worker_is_enough_to_run_a_worker(
         assert is_gone(queue, acked)
         assert record(queue, failed).last_error == "never"
         assert record(queue, retried).retry_error == "later"
-        assert [" is dead " in text for text in warnings(caplog)] == [True]
+        assert ["failed permanently" in text for text in warnings(caplog)] == [True]
 
 
 def test_a_worker_retries_until_its_role_is_granted_access(
