@@ -55,8 +55,8 @@ def test_a_worker_warns_once_for_each_task(tmp_path, executor):
     command = [sys.executable, "manage.py", executor]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
-    warnings = re.findall(r"lacks the options of task '(.*?)'.*\((.*)\).*\((.*)\)", done.stderr)
+    warnings = re.findall(r"lacks the options of task '(.*?)'.* the task's (.*)", done.stderr)
     assert sorted(warnings) == [
-        ("__main__.deliver", "max_attempts", "20"),
-        ("pay", "max_attempts, backoff_base_s, serial_key", "1, 60, 'overlap=pay'"),
+        ("__main__.deliver", "max_attempts=20"),
+        ("pay", "max_attempts=1, backoff_base_s=60, serial_key='overlap=pay'"),
     ]

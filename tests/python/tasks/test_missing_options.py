@@ -24,7 +24,7 @@ def run(caplog):
     return run
 
 
-def test_the_warning_gives_the_sql_that_ends_it(engine_app, engine, run):
+def test_the_warning_gives_the_options_that_end_it(engine_app, engine, run):
     options = {"max_attempts": 1, "priority": 5, "backoff_base_s": 0}
     seen = []
 
@@ -38,18 +38,20 @@ def test_the_warning_gives_the_sql_that_ends_it(engine_app, engine, run):
     assert """task "o'pay", and has the default of 3 attempts""" in warning
     assert seen == [[3, 0, 5, None]] * 8
     call = """'default', '{"task": "o''pay"}'"""
+    advised = dict(re.findall(r"(\w+)=(\d+|'.*')", warning))
     if engine == "sqlite":
-        columns, values = re.findall(r"\((.*?)\)", warning)
+        columns, values = ", ".join(advised), ", ".join(advised.values())
         sql = f"INSERT INTO alkstore_enqueue (queue, payload, {columns}) VALUES ({call}, {values})"
     else:
-        sql = f"SELECT alkstore.enqueue({call}, {re.search('add (.*) where', warning)[1]})"
+        arguments = ", ".join(f"{name} => {value}" for name, value in advised.items())
+        sql = f"SELECT alkstore.enqueue({call}, {arguments})"
     execute(engine_app.store, sql)
     pay.enqueue()
     assert run(engine_app) == []
     assert seen[8:] == [[1, 5, 0, "overlap=o'pay"]] * 2
 
 
-def test_each_task_gets_a_warning_that_keeps_the_choices_of_the_producer(run):
+def test_each_task_gets_a_warning(run):
     async def nothing(): ...
 
     with closing(App(":memory:", max_attempts=20)) as app:
@@ -61,10 +63,10 @@ def test_each_task_gets_a_warning_that_keeps_the_choices_of_the_producer(run):
         first, second = sorted(run(app))
     assert first == (
         "job 2 in queue 'default/tenant=acme' lacks the options of task 'a', and has the default "
-        "of 3 attempts: unless the job or its schedule is older than those options, add the "
-        "columns (max_attempts) with the values (20) where it is enqueued"
+        "of 3 attempts: unless the job or its schedule is older than those options, enqueue it "
+        "with the task's max_attempts=20, serial_key='overlap=a'"
     )
-    assert re.search(r"no serial key: .* \(serial_key\) with the values \('overlap=b'\)", second)
+    assert "task 'b', and has no serial key" in second
 
 
 @on_sqlite
