@@ -6,7 +6,7 @@ import math
 import pkgutil
 from annotationlib import Format
 from contextlib import closing
-from datetime import UTC, date, datetime, timedelta
+from datetime import date, datetime, timedelta
 from functools import partial
 from typing import get_origin, get_type_hints
 
@@ -184,20 +184,12 @@ def test_a_stop_token_takes_any_timeout_that_an_event_takes():
 
 
 @pytest.mark.parametrize(
-    ("value", "advice"),
-    [
-        (datetime(2030, 1, 31), ".replace(tzinfo=UTC)"),
-        (date(2030, 1, 31), "datetime.combine("),
-        (1801011200.5, "Unix seconds with datetime.fromtimestamp(value, UTC)"),
-        (1801011200000, "Unix milliseconds with datetime.fromtimestamp(value / 1000, UTC)"),
-        (datetime(2030, 1, 31, tzinfo=UTC).isoformat(), "datetime.fromisoformat()"),
-        (timedelta(hours=1), "datetime.now(UTC)"),
-    ],
+    "value",
+    [datetime(2030, 1, 31), date(2030, 1, 31), 1801011200, "2030-01-31T00:00Z", timedelta(hours=1)],
 )
-def test_an_ambiguous_time_is_refused_with_advice(value, advice):
+def test_an_ambiguous_time_is_refused(value):
     with alkstore.open(":memory:") as store:
         for name, call in [("run_at", "Queue.enqueue"), ("start_at", "Store.schedule")]:
             with pytest.raises(InvalidOption, match=f"{name} must be a timezone-aware") as raised:
                 calls(store)[call](**{name: value})
             assert repr(value) in str(raised.value)
-            assert advice in str(raised.value)

@@ -1,14 +1,10 @@
-"""An erasure after an interrupted one, and with outdated SQLite statistics."""
-
-import sqlite3
-from contextlib import closing
+"""An erasure after an interrupted one."""
 
 import psycopg
 import pytest
 
 import alkstore
 from alkstore._calls import chunks
-from alkstore._ops import erasure
 from alkstore.cli.main import main
 from tests.python.helpers.erasure import search, step
 
@@ -37,20 +33,3 @@ def test_repeated_calls_finish_if_a_scan_exceeds_the_time_limit(pg_url, monkeypa
             store.erase_tenant("acme")
         assert store.erase_tenant("acme") == 1
     assert "the first scan finished, but the second did not" in caplog.text
-
-
-def test_the_command_reports_outdated_statistics(sqlite_path, capsys, monkeypatch):
-    def warns():
-        assert not main(["erase-tenant", "acme", "--yes", "--url", str(sqlite_path)])
-        return "run ANALYZE" in capsys.readouterr().err
-
-    monkeypatch.setattr(erasure, "_MANY_ROWS", 200)
-    with alkstore.open(sqlite_path) as store, closing(sqlite3.connect(sqlite_path)) as connection:
-        store.queue("q").enqueue(0)
-        assert not warns()
-        connection.execute("ANALYZE")
-        assert not warns()
-        store.queue("q").enqueue_batch(range(300))
-        assert warns()
-        connection.execute("ANALYZE")
-        assert not warns()

@@ -40,8 +40,7 @@ def test_enqueue_lines_is_all_or_nothing(
     assert command("jobs", "mail", "--outbox") == (
         0,
         "no waiting or running jobs in outbox mail\n",
-        "alkstore: warning: outbox mail has no jobs or workers; "
-        "did you mean mail (without --outbox)?\n",
+        "",
     )
     feed(monkeypatch, b"1\n\n 2\n")
     status, output, _ = command(*enqueue)

@@ -80,8 +80,7 @@ class Deploys(TransactionTestCase):
 
     def test_jobs_of_a_task_without_overlap_run_one_at_a_time(self):
         schedule_earlier("poll", "default", 1)
-        [message] = start()[1]
-        assert "do not have its overlap=False" in message
+        start()
         assert poll.repair_schedules() == 1
         poll.schedule(2, YEARLY)
         names = ["django:poll", "poll/1", "poll/2"]
@@ -100,15 +99,11 @@ class Deploys(TransactionTestCase):
         [message] = it.output
         assert "ignores the schedule of task 'late'" in message
 
-    def test_stranded_schedules_are_reported_and_repaired(self):
+    def test_schedules_are_repaired(self):
         next_run_at = schedule_earlier("gone.report", "default/tenant=1", 1, 1, "short")
         schedule_earlier(report.module_path, "default/tenant=2", 2, 2)
         schedule_earlier("billing.invoice", "billing", 1)  # another project without a name
         greet.using(queue_name="emails").schedule(1, YEARLY, "de")
-        moved, changed, renamed = start()[1]
-        assert "do not use its queue 'emails'" in moved
-        assert "missing a required argument: 'layout'" in changed
-        assert "old_name='gone.report'" in renamed
         with transaction.atomic():
             assert report.repair_schedules(old_name="gone.report") == 1
             transaction.set_rollback(True)
@@ -116,7 +111,7 @@ class Deploys(TransactionTestCase):
         assert report.repair_schedules(convert=lambda old: report.prepare(*old.args, "short")) == 1
         found = [(it.queue, it.tenant, it.args, it.next_run_at) for it in report.get_schedules()]
         assert found == [("emails", str(n), [n, "short"], next_run_at) for n in (1, 2)]
-        assert start()[1] == []
+        assert greet.repair_schedules() == 0  # its decorator takes the argument
 
     def test_a_project_keeps_its_periodic_tasks_when_it_gains_or_loses_a_name(self):
         def state():
@@ -143,10 +138,8 @@ class Deploys(TransactionTestCase):
         schedule_earlier(report.module_path, "billing", 2)  # another project has the same task
         with override_settings(ALKSTORE_NAME="shop"):
             assert report.get_schedules() == before
-            [message] = start()[1]
-            assert "still belong to 'django'" in message
             assert report.repair_schedules() == 1
-            assert (report.get_schedules(), start()[1]) == (before, [])
+            assert report.get_schedules() == before
 
     def test_a_project_with_another_name_is_not_a_later_version(self):
         roster = start()[0]

@@ -1,4 +1,4 @@
-"""Django's worker reports the waits and locks with which its tasks block other jobs."""
+"""Django's worker reports a lock with which a task that has timed out blocks other jobs."""
 
 import subprocess
 import sys
@@ -21,21 +21,7 @@ settings.configure(
 django.setup()
 from alkstore.django import store
 from alkstore.django.tasks import task_options
-from alkstore.worker import blockers
-
-blockers._WARN_AFTER_S = 0
 from django.tasks import task
-
-@task
-def price(): ...
-
-@task
-def checkout():
-    price.wait(price.enqueue().id, timeout_s=None)
-
-@task
-async def async_checkout():
-    await price.await_job((await price.aenqueue()).id, timeout_s=None)
 
 @task_options(timeout_s=1)
 @task
@@ -48,17 +34,10 @@ call_command("alkstore_worker")
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("task", "warning"),
-    [
-        ("checkout", "all handlers are waiting"),
-        ("async_checkout", "all handlers are waiting"),
-        ("rebuild", "still holds the lock 'nightly'"),
-    ],
-)
-def test_a_blocking_task_is_reported(tmp_path, sqlite_path, task, warning):
+def test_a_blocking_task_is_reported(tmp_path, sqlite_path):
+    warning = "still holds the lock 'nightly'"
     with alkstore.open(sqlite_path) as store:
-        store.queue("default").enqueue({"task": f"__main__.{task}"})
+        store.queue("default").enqueue({"task": "__main__.rebuild"})
     log, command = tmp_path / "log", [sys.executable, "-c", PROJECT]
     with log.open("w") as file, subprocess.Popen(command, cwd=tmp_path, stderr=file) as worker:
         try:

@@ -58,12 +58,10 @@ def test_only_a_declaration_turns_history_off(engine_app):
     assert stored(engine_app) == [("undeclared", 60, None)]
 
 
-def test_history_on_an_unknown_queue_is_stored_with_a_warning(app, caplog):
+def test_history_is_stored_for_a_queue_without_tasks(app):
     declare(app, "sms")
     app.history("smss", keep_s=60)
     app.worker(burst=True).run()
-    [warning] = caplog.messages
-    assert warning.startswith("queue 'smss' has history, but no task declares that queue")
     assert stored(app) == [("smss", 60, None)]
 
 

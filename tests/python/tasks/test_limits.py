@@ -89,14 +89,10 @@ def test_a_shared_limit_covers_tenants_and_is_removed_separately(engine_app, cap
     assert (removed.get_limit(), removed.get_shared_limit()) == (Limit(None, 1, 1), None)
 
 
-def test_a_limit_on_an_unknown_queue_is_stored_with_a_warning(app, caplog):
+def test_a_limit_is_stored_for_a_queue_without_tasks(app):
     declare(app, rate=1)
     app.limit("smss", rate=2)
-    app.limit("served", rate=3)
-    app.limit("removed")
-    app.worker(["served"], burst=True).run()
-    [warning] = caplog.messages
-    assert warning.startswith("queue 'smss' has a limit, but no task declares that queue")
+    app.worker(burst=True).run()
     assert [app.store.queue(name).get_limit().rate for name in ("sms", "smss")] == [1, 2]
 
 

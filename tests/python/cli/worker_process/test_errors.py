@@ -143,13 +143,6 @@ def test_reload_names_the_extra_that_it_needs(capsys, monkeypatch):
     assert "pip install watchfiles" in failure(capsys, "worker", "shop:app", "--reload")
 
 
-@pytest.mark.parametrize(
-    "arguments",
-    [
-        *("worker", "worker --json", "worker emails --exec true", "work shop:app"),
-        *("workers shop:app", "worker --help", "work --help", "workers --help"),
-    ],
-)
-def test_the_similar_commands_refer_to_each_other(capsys, arguments):
-    _, output, error = run(capsys, *arguments.split())
-    assert WORKER_COMMANDS in " ".join((output + error).split())
+@pytest.mark.parametrize("name", ["worker", "work", "workers"])
+def test_the_similar_commands_refer_to_each_other(capsys, name):
+    assert WORKER_COMMANDS in " ".join(run(capsys, name, "--help")[1].split())

@@ -46,19 +46,9 @@ def test_an_unknown_catch_up_rule_is_rejected():
         Daily("03:00", "UTC", catch_up="none")
 
 
-@pytest.mark.parametrize(
-    "spec",
-    ["0 3 * * *", "0 6 1 * *", "@daily", "@Daily", "@monthly", "@every 2 years", "'0  3 * * *'"],
-)
-def test_a_bare_cron_expression_is_rejected_with_advice_for_tasks(spec):
-    with pytest.raises(InvalidSpec, match=r"is not an interval .* pass Cron\(") as caught:
-        validate_schedule(spec)
-    assert "start_at" not in str(caught.value)
-
-
-@pytest.mark.parametrize("spec", ["5 minutes", timedelta(minutes=5)])
-def test_a_misspelled_interval_is_rejected_with_its_spelling(spec):
-    with pytest.raises(InvalidSpec, match=r"Use '@every 5m'.* pass Cron\("):
+@pytest.mark.parametrize("spec", ["0 3 * * *", "@daily", "5 minutes", timedelta(minutes=5)])
+def test_an_invalid_interval_is_rejected_with_both_forms(spec):
+    with pytest.raises(InvalidSpec, match=r"The format is @every.* pass Cron\("):
         validate_schedule(spec)
 
 

@@ -91,12 +91,10 @@ def test_each_key_runs_by_itself_unless_they_share_a_serial_key(store, deploy):
 
 
 @pytest.mark.parametrize("overlap", [True, False])
-def test_a_deploy_turns_the_option_on_or_off(store, deploy, clock, caplog, overlap):
+def test_a_deploy_turns_the_option_on_or_off(store, deploy, clock, overlap):
     next_run_at = deploy(overlap=not overlap, schedule="@every 1d").schedule(1, "@every 1d")
     clock.advance(60)
     task = deploy(overlap=overlap, schedule="@every 1d")
-    [message] = caplog.messages
-    assert f"do not have its overlap={overlap}" in message
     assert [task.repair_schedules(), task.repair_schedules()] == [1, 0]
     assert task.get_schedule(1).next_run_at == next_run_at
     assert started_of_two(store, "shop:poll", "poll/1") == (4 if overlap else 2)

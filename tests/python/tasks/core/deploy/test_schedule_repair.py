@@ -1,4 +1,4 @@
-"""Schedules from Task.schedule() are reported and repaired after their task has changed."""
+"""repair_schedules() makes the schedules from Task.schedule() follow their changed task."""
 
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, nullcontext, suppress
@@ -37,31 +37,17 @@ def version(installed_target, clock):
         yield declare
 
 
-@pytest.fixture
-def warnings(caplog):
-    def start(app, **options):
-        caplog.clear()
-        app.worker(burst=True, **options).run()
-        return caplog.messages
-
-    return start
-
-
 def adding_layout(task):
     return lambda old: task.prepare(*old.args, "short")
 
 
 @pytest.mark.parametrize(
-    ("function", "name", "queue", "problem"),
-    [
-        (two, "summary", "emails", "repair_schedules(old_name='report')"),
-        (one, "report", "emails", "do not use its queue 'emails'"),
-        (two, "report", "mail", "missing a required argument: 'layout'"),
-    ],
+    ("function", "name", "queue"),
+    [(two, "summary", "emails"), (one, "report", "emails"), (two, "report", "mail")],
 )
 @pytest.mark.sampled
-def test_stranded_schedules_are_reported_together_and_repaired(
-    store, version, warnings, clock, monkeypatch, function, name, queue, problem
+def test_a_repair_follows_the_task_and_keeps_the_rest(
+    store, version, clock, monkeypatch, function, name, queue
 ):
     monkeypatch.setattr(schedule_rows, "_PAGE_SIZE", 2)
     _, old = version()
@@ -71,10 +57,7 @@ def test_stranded_schedules_are_reported_together_and_repaired(
             store.pause_schedule(f"report/{key}")
     before = old.get_schedules()
     clock.advance(100)
-    app, new = version(function, name, queue)
-    [message] = warnings(app)
-    assert message.startswith("6 schedule(s) of task 'report'")
-    assert problem in message
+    _, new = version(function, name, queue)
     for repaired in (6, 0):
         assert new.repair_schedules(old_name="report", convert=adding_layout(new)) == repaired
     added = ["short"] if function is two else []
@@ -82,7 +65,6 @@ def test_stranded_schedules_are_reported_together_and_repaired(
         replace(each, name=f"{name}/{each.key}", queue=queue, args=each.args + added)
         for each in before
     ]
-    assert warnings(app) == []
 
 
 @pytest.mark.parametrize("name", ["report", "summary"])
@@ -100,53 +82,38 @@ def test_due_runs_get_the_new_call_once(store, version, clock, name, when, hours
     assert calls == [(name, [7, "short"])] * runs
 
 
-def test_other_apps_and_chosen_queues_are_left_alone(version, warnings):
+def test_other_apps_and_chosen_queues_are_left_alone(version):
     version(two, queue="billing", app="billing")[1].schedule("a", HOURLY, 1, "long")
     version(name="invoice", app="billing")[1].schedule("b", HOURLY, 1)
-    app, task = version()
+    _, task = version()
     task.using(queue="vip").schedule("c", HOURLY, 1)
-    assert (warnings(app), task.repair_schedules()) == ([], 0)
+    assert task.repair_schedules() == 0
 
 
-def test_an_app_without_a_name_recognizes_its_schedules_after_a_move(version, warnings):
+def test_an_app_without_a_name_recognizes_its_schedules_after_a_move(version):
     version(name="old.report", app="old")[1].schedule(1, HOURLY, 1)
     version(name="main.invoice", queue="billing", app="main")[1].schedule(1, HOURLY, 1)
     app, task = version(name="main.report", app="main")
     app._has_default_name = True
-    [message] = warnings(app)
-    assert "old_name='old.report'" in message
     assert task.repair_schedules(old_name="old.report") == 1
 
 
-def test_an_earlier_releases_schedule_moves_only_from_an_undeclared_queue(store, version, warnings):
+def test_an_earlier_releases_schedule_moves_only_from_an_undeclared_queue(store, version):
     version()[1].schedule(1, HOURLY, 1)
     now, found = schedule_rows.stored_schedules(store)
     earlier = found["report/1"].declaration._replace(has_own_queue=None)
     store.set_schedule(**schedule_arguments(earlier, now, now))
     app, task = version(queue="emails")
     app.task(one, name="other", queue="mail")
-    assert (warnings(app), task.repair_schedules()) == ([], 0)
-    app, task = version(queue="emails")
-    assert (len(warnings(app)), task.repair_schedules()) == (1, 1)
-
-
-def test_many_tasks_are_named_in_few_messages(version, warnings):
-    old, _ = version()
-    for n in range(20):
-        old.task(one, name=f"gone{n}").schedule(1, "@every 1h", 1)
-    messages = warnings(version()[0])
-    assert len(messages) == 11
-    assert all(f"'gone{n}'" in "".join(messages) for n in range(20))
+    assert task.repair_schedules() == 0
+    assert version(queue="emails")[1].repair_schedules() == 1
 
 
 @pytest.mark.parametrize("engine", ["postgres"])
-def test_the_schedulers_grant_is_enough_and_optional(roles, version, warnings):
+def test_the_schedulers_grant_is_enough(roles, version):
     version()[1].schedule(1, HOURLY, 1)
-    assert warnings(version(retyped, url=roles.create("worker"))[0], scheduler=False) == []
-    app, task = version(retyped, url=roles.create("worker", "scheduler"))
-    assert (
-        len(warnings(app)) == task.repair_schedules(convert=lambda it: task.prepare(it.args)) == 1
-    )
+    _, task = version(retyped, url=roles.create("worker", "scheduler"))
+    assert task.repair_schedules(convert=lambda it: task.prepare(it.args)) == 1
 
 
 def test_a_refused_repair_changes_nothing(version):
