@@ -106,8 +106,8 @@ def test_not_installed_on_sqlite(command, target):
 def version_mismatch():
     """Return the quoted message, with this package's versions in place of the page's examples."""
     [message] = quoted("VersionMismatch")
-    message = message.replace("version 0.32.0", f"version {SCHEMA_VERSION}")
-    return message.replace("of 0.32.0", f"of {OLDEST_SCHEMA}")
+    message = message.replace("version 0.34.0", f"version {SCHEMA_VERSION}")
+    return message.replace("of 0.33.0", f"of {OLDEST_SCHEMA}")
 
 
 def test_version_mismatch_on_postgres(empty_pg_url):

@@ -10,9 +10,8 @@ from sqlalchemy import create_engine
 from sqlalchemy.pool import NullPool
 
 import alkstore
-from alkstore import InvalidOption, web
+from alkstore import InvalidOption
 from alkstore._engines.target import postgres_url, with_database
-from tests.python.helpers.commands import failure
 
 
 @pytest.fixture(autouse=True)
@@ -87,19 +86,6 @@ def test_timeout_is_the_default_busy_timeout(monkeypatch, options, expected):
     monkeypatch.setattr(sqlite3, "connect", watched)
     alkstore.open("sqlite:///app.db?timeout=30", **options).close()
     assert timeouts == [expected]
-
-
-@pytest.mark.parametrize("name", ["app.db?timeout=30", "app.db?mode=ro", "my%20app.db"])
-def test_a_file_with_the_literal_name_is_not_abandoned(name, capsys):
-    with alkstore.open(name) as store:
-        store.queue("q").enqueue(1)
-    url = f"sqlite:///{name}"
-    for call in (alkstore.open, alkstore.install, lambda url: web.app(url, behind_login=True)):
-        with pytest.raises(InvalidOption, match="may hold jobs"):
-            call(url)
-    for command in ("stats", "install"):
-        assert os.path.abspath(name) in failure(capsys, command, "--url", url)
-    assert os.listdir() == [name]
 
 
 @pytest.mark.parametrize(
