@@ -74,28 +74,12 @@ def replaces_default_loop() -> bool:
         raise AlkstoreError(f"{_VARIABLE} must be 'selector' or 'proactor', not {choice!r}")
     if choice:
         return choice == "selector"
-    return _has_psycopg() and not _has_own_policy()
+    return _has_psycopg()
 
 
 @cache
 def _has_psycopg() -> bool:
     return "psycopg" in sys.modules or find_spec("psycopg") is not None
-
-
-def _policy() -> object:
-    # The public function warns, and catch_warnings() is not thread-safe. 3.16 has no policies.
-    return getattr(asyncio.events, "_get_event_loop_policy", lambda: None)()
-
-
-# A proactor policy that the application sets differs from the default only in its identity.
-_first_policy = _policy() if _IS_WINDOWS else None
-
-
-def _has_own_policy() -> bool:
-    if (policy := _policy()) is None:
-        return False
-    is_proactor = type(policy).__name__.lstrip("_") == "WindowsProactorEventLoopPolicy"
-    return policy is not _first_policy or not is_proactor
 
 
 class _SelectorLoop(asyncio.SelectorEventLoop):

@@ -204,12 +204,6 @@ class Cases:
         self.work("spawn", "--burst", ALKSTORE_WINDOWS_LOOP="proactor")
         self.expect("exited with 7")
 
-    def test_a_policy_allows_subprocesses(self):
-        policy = "asyncio.set_event_loop_policy(asyncio.WindowsProactorEventLoopPolicy())"
-        self.append("shop/tasks.py", policy)
-        self.work("spawn", "--burst")
-        self.expect("exited with 7")
-
     def test_an_unknown_loop_stops_the_worker(self):
         self.work("select", ALKSTORE_WINDOWS_LOOP="fast")
         self.expect("must be 'selector' or 'proactor'", status=1)

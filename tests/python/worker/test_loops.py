@@ -9,23 +9,11 @@ import pytest
 from alkstore import AlkstoreError
 from alkstore._engines import event_loops as loops
 
-pytestmark = pytest.mark.filterwarnings("ignore:.*[pP]olicy:DeprecationWarning")
-
-
-def set_policy(name):
-    policy = type(name, (asyncio.DefaultEventLoopPolicy,), {})()
-    asyncio.set_event_loop_policy(policy)
-    return policy
-
 
 @pytest.fixture
 def windows(monkeypatch):
-    previous = asyncio.get_event_loop_policy()
     monkeypatch.delenv("ALKSTORE_WINDOWS_LOOP", raising=False)
     monkeypatch.setattr(loops, "_IS_WINDOWS", True)
-    monkeypatch.setattr(loops, "_first_policy", set_policy("WindowsProactorEventLoopPolicy"))
-    yield
-    asyncio.set_event_loop_policy(previous)
 
 
 def test_other_systems_keep_their_loop(monkeypatch):
@@ -47,13 +35,6 @@ def test_an_unknown_loop_is_refused(windows, monkeypatch):
     monkeypatch.setenv("ALKSTORE_WINDOWS_LOOP", "uvloop")
     with pytest.raises(AlkstoreError, match="must be 'selector' or 'proactor', not 'uvloop'"):
         loops.new_event_loop()
-
-
-def test_the_policy_of_the_application_is_respected(windows, monkeypatch):
-    set_policy("WindowsProactorEventLoopPolicy")
-    assert not loops.replaces_default_loop()
-    monkeypatch.setattr(loops, "_first_policy", set_policy("SetBeforeTheImport"))
-    assert not loops.replaces_default_loop()
 
 
 @pytest.mark.parametrize("start", [asyncio.create_subprocess_exec, asyncio.create_subprocess_shell])
