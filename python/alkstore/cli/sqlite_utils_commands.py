@@ -8,6 +8,7 @@ from typing import Any
 
 import click
 import sqlite_utils
+lazy from sqlite_utils.cli import output_options, query  # that module calls commands()
 
 from .._engines.installers import SCHEMA_VERSION
 from .._ops.connections import connect_views
@@ -39,9 +40,6 @@ def alkstore() -> None:
 # click consumes a function's options when it creates the command, so this must run only once.
 @cache
 def commands() -> click.Group:
-    # Not imported at the top: importing sqlite_utils.cli is what calls this function.
-    from sqlite_utils.cli import output_options
-
     for listing in (stats, jobs, dead, limits):
         alkstore.command()(output_options(listing))
     return alkstore
@@ -166,8 +164,6 @@ def _check_installed(path: str) -> None:
 
 def _print_query(path: str, sql: str, value: str | None, output: dict[str, Any]) -> None:
     """Let sqlite-utils run the query, because only its own commands apply its output options."""
-    from sqlite_utils.cli import query
-
     click.get_current_context().invoke(
         query, path=path, sql=sql, param=[("value", value)], **output
     )

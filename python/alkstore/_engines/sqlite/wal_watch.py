@@ -11,6 +11,8 @@ import weakref
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from math import inf
+lazy import ctypes  # an optional part of Python
+lazy import selectors
 
 # The range of the intervals at which the notifier polls by itself.
 MIN_INTERVAL_S, MAX_INTERVAL_S = 0.0005, 0.025
@@ -33,10 +35,6 @@ class WalWatch:
     """
 
     def __init__(self, path: str, stack: ExitStack) -> None:
-        # Producers need none of these, and ctypes is an optional part of Python.
-        import ctypes
-        import selectors
-
         self._wal = os.fsencode(os.path.realpath(path) + "-wal")  # SQLite resolves symlinks too
         self._owner_pid = os.getpid()
         self._libc = ctypes.CDLL(None)

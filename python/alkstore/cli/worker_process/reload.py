@@ -19,15 +19,13 @@ from collections.abc import Iterator
 from contextlib import suppress
 from importlib.util import cache_from_source
 from typing import Any
+lazy import msvcrt
 
 from ...errors import AlkstoreError
 from ...stop import StopToken
 from .logs import log_to_stderr
 from .options import Options
 from .output import protect_output
-
-if sys.platform == "win32":
-    import msvcrt
 
 log = logging.getLogger("alkstore.reload")
 

@@ -20,6 +20,8 @@ from contextlib import suppress
 from io import FileIO
 from pathlib import Path
 from typing import Any
+lazy import ctypes
+lazy import fcntl
 
 _BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 _ABANDONED_AFTER_S = 7 * 86400
@@ -128,15 +130,11 @@ def _identity(descriptor: int) -> list[int]:
 def _lock(descriptor: int) -> None:
     """On Windows, having the file open is the lock."""
     if sys.platform != "win32":
-        import fcntl
-
         fcntl.flock(descriptor, fcntl.LOCK_SH | fcntl.LOCK_NB)
 
 
 def _is_unlocked(path: Path) -> bool:
     if sys.platform == "win32":
-        import ctypes
-
         kernel = ctypes.WinDLL("kernel32")
         kernel.CreateFileW.restype = ctypes.c_ssize_t
         read_data, no_sharing, open_existing = 1, 0, 3
@@ -145,8 +143,6 @@ def _is_unlocked(path: Path) -> bool:
             return False
         kernel.CloseHandle(ctypes.c_void_p(handle))
     else:
-        import fcntl
-
         with path.open("r+b") as file:
             try:
                 fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
