@@ -4,8 +4,6 @@ A Worker does not journal its own claims and acks. Each handler run implies a cl
 possibly a settling call after it, whose outcome is unknown.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 Timestamps are selected as Unix seconds.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from datetime import UTC, datetime, timedelta

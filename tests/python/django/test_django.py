@@ -1,7 +1,5 @@
 """Runs the example Django project: its tests, backend_cases.py, and a worker end to end."""
 
-from __future__ import annotations
-
 import json
 import signal
 import subprocess

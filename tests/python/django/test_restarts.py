@@ -4,8 +4,6 @@ Ending the sessions stands for a restart or an idle timeout. The rows for Django
 slow, so that `make test-django` runs them on the newest Django.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 from contextlib import ExitStack

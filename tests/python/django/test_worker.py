@@ -1,7 +1,5 @@
 """`manage.py alkstore_worker`. Most cases are in worker_project.py, and share one process."""
 
-from __future__ import annotations
-
 import json
 import os
 import socket

@@ -5,8 +5,6 @@ session that has already planned its statements, using statistics that are as mi
 possible.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from statistics import median

@@ -1,7 +1,5 @@
 """Declares the tasks of a batch, and lists their jobs."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """The worker applies the time limit of a single call."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import closing
 from pathlib import Path
