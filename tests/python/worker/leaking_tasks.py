@@ -3,6 +3,7 @@
 import gc
 import sqlite3
 
+from alkstore.tasks.core.execution.steps import label
 from alkstore.worker.handlers import HandlerLookup, Route
 
 
@@ -20,13 +21,9 @@ async def write_async(job):
     write(job)
 
 
-def _log_nothing(*_):
-    pass
-
-
 def _route(job):
     """Like a task's route, this one logs each attempt under a name."""
-    return Route(write_async if job.payload["is_async"] else write)._named("write", _log_nothing)
+    return Route(write_async if job.payload["is_async"] else write)._named("write", label("write"))
 
 
 LOOKUP = HandlerLookup(_route)
