@@ -201,6 +201,30 @@ def test_a_process_pool_that_hangs_does_not_delay_the_exit(project):
     assert "atexit ran" not in worker.output
 
 
+@needs_linux("/proc")
+@pytest.mark.parametrize(
+    "pool",
+    ["shared", "ProcessPoolExecutor(1)"],
+    ids=["a pool of an earlier job", "a fork server of an earlier job"],
+)
+def test_a_command_that_runs_in_a_process_pool_ends_with_the_worker(project, pool):
+    project.write(
+        "from concurrent.futures import ProcessPoolExecutor\n"
+        "shared = ProcessPoolExecutor(1)\n"
+        "@app.task(name='pooled')\n"
+        "def pooled(script: str):\n"
+        f"    {pool}.submit(os.system, script).result()\n"
+        "    time.sleep(0.02)  # start times have a resolution of 10 ms\n"
+    )
+    project.enqueue("pooled", "true", serial_key="k")
+    project.enqueue("pooled", "sleep 600 & echo $$ $!; wait", serial_key="k")
+    worker = project.start("--drain-s", "100ms")
+    pids = [*map(int, until(lambda: worker.output.split()))]
+    worker.process.terminate()
+    assert worker.status() == 0
+    until(lambda: not any(map(is_alive, pids)))
+
+
 @pytest.mark.parametrize("options", [(), ("--processes", "1")], ids=["threads", "processes"])
 def test_the_processes_of_joblib_end_with_the_worker(project, options):
     project.write(
