@@ -35,7 +35,10 @@ _IDLE = pq.TransactionStatus.IDLE
 class Pool:
     """Holds up to `size` connections. When all are in use, threads wait in arrival order.
 
-    They also wait at the server's connection limit, if any of the pool's connections can come back.
+    At most `size` blocks of `connection()` are open. Each may be waiting for a single call, so the
+    pool then opens one more connection.
+
+    Threads also wait at the server's connection limit, if a connection of the pool can come back.
     A pooler that keeps a new connection in its queue while it serves others is such a limit.
 
     A connection is pinged before use and replaced if it is dead, so that a lost connection does not
@@ -68,7 +71,9 @@ class Pool:
         self._lock = threading.RLock()
         # Used as a stack, so that surplus connections stay at the bottom and expire.
         self._idle: deque[pg.Connection] = deque()
-        self._free_slots = size  # how many more connections may be opened
+        self._free_slots = size  # how many more connections may be opened; -1 with the extra one
+        # One queue for each block, in arrival order. The first `size` may take a connection.
+        self._blocks: list[SimpleQueue[None]] = []
         # One queue for each waiting thread. It receives a connection, or None for a free slot.
         self._waiting: deque[SimpleQueue[pg.Connection | None]] = deque()
         self._grow_at = 0.0  # when to try for another connection; 0 unless the server is full
@@ -84,7 +89,7 @@ class Pool:
 
     def execute(self, call: Call[Any], run: Callable[..., Rows] | None = None) -> Rows:
         """Execute one call on a connection. This is cheaper than a `connection()` block."""
-        connection = self._check_out()
+        connection = self._check_out(monotonic())
         try:
             rows = (run or pg.execute)(connection, call)
             self.note_served(connection)
@@ -97,16 +102,39 @@ class Pool:
 
     @contextmanager
     def connection(self) -> Iterator[pg.Connection]:
-        connection = self._check_out()
-        self._holders.append(holder := threading.get_ident())
+        requested_at = monotonic()
+        with self._turn():
+            connection = self._check_out(requested_at)
+            self._holders.append(holder := threading.get_ident())
+            try:
+                yield connection
+            except psycopg.errors.ReadOnlySqlTransaction:
+                connection.close()  # as in execute()
+                raise
+            finally:
+                self._holders.remove(holder)
+                self._release(connection)
+
+    @contextmanager
+    def _turn(self) -> Iterator[None]:
+        """Wait until fewer than `size` earlier blocks remain."""
+        self._replace_lock_at_exit()
+        turn: SimpleQueue[None] = SimpleQueue()
         try:
-            yield connection
-        except psycopg.errors.ReadOnlySqlTransaction:
-            connection.close()  # as in execute()
-            raise
+            with self._lock:
+                self._blocks.append(turn)
+                if len(self._blocks) <= self._size or self.closed:
+                    turn.put(None)
+            try:
+                turn.get(timeout=_ACQUIRE_TIMEOUT_S)
+            except Empty:
+                raise self._busy() from None
+            yield
         finally:
-            self._holders.remove(holder)
-            self._release(connection)
+            with self._lock:
+                self._blocks.remove(turn)
+                if len(self._blocks) >= self._size:
+                    self._blocks[self._size - 1].put(None)
 
     def shrink(self) -> None:
         """Close the next free connection, unless it is the last, to make room on the server."""
@@ -161,6 +189,8 @@ class Pool:
                 self._idle.pop().close()
             while self._waiting:
                 self._waiting.popleft().put(None)
+            for turn in self._blocks:
+                turn.put(None)
 
     def _replace_lock_at_exit(self) -> None:
         """At exit, replace the lock, which a stopped thread may still hold.
@@ -170,10 +200,9 @@ class Pool:
         if sys.is_finalizing():
             self._lock = threading.RLock()
 
-    def _check_out(self) -> pg.Connection:
+    def _check_out(self, requested_at: float) -> pg.Connection:
         """Return a live connection, which the caller must release."""
         self._replace_lock_at_exit()
-        requested_at = monotonic()
         was_refused = False
         while True:
             connection = self._acquire(requested_at + _ACQUIRE_TIMEOUT_S, was_refused)
@@ -208,13 +237,7 @@ class Pool:
                 else:  # it was served just as the wait ended
                     self._release(waiter.get())
             if isinstance(error, Empty):
-                advice = f"(pool_size={self._size}): increase pool_size"
-                if self._grow_at and self._free_slots:
-                    advice = "(the server refuses more): increase its connection limit"
-                raise Busy(
-                    f"no pooled connection became free within {_ACQUIRE_TIMEOUT_S:g} s "
-                    f"{advice}, or shorten your transactions"
-                ) from None
+                raise self._busy() from None
             raise
         finally:
             self._blocked.discard(threading.get_ident())
@@ -222,6 +245,15 @@ class Pool:
             self._release(connection)
             raise StoreClosed("the store is closed")
         return connection
+
+    def _busy(self) -> Busy:
+        advice = f"(pool_size={self._size}): increase pool_size"
+        if self._grow_at and self._has_free_slot():
+            advice = "(the server refuses more): increase its connection limit"
+        return Busy(
+            f"no pooled connection became free within {_ACQUIRE_TIMEOUT_S:g} s "
+            f"{advice}, or shorten your transactions"
+        )
 
     def _wait(
         self, waiter: SimpleQueue[pg.Connection | None], deadline: float
@@ -237,9 +269,12 @@ class Pool:
                     self._waiting.remove(waiter)
                     waiter.put(None)
 
+    def _has_free_slot(self) -> bool:
+        return self._free_slots > 0 or (self._free_slots == 0 and len(self._blocks) >= self._size)
+
     def _take_slot(self) -> bool:
         """Take a free slot, unless the server is full and waiting is better. Needs the lock."""
-        if not self._free_slots:
+        if not self._has_free_slot():
             return False
         if self._grow_at:
             if monotonic() < self._grow_at and self._slots_to_wait_for():

@@ -5,7 +5,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any
+from contextlib import suppress
 from urllib.parse import urlsplit
 
 import psycopg
@@ -256,36 +256,72 @@ def test_the_pool_serves_waiting_threads_in_arrival_order(pg_url: str) -> None:
         with store.transaction():
             for number in range(5):
                 threads.submit(call, number)
-                until(lambda number=number: len(waiting(store)) == number + 1)
+                until(lambda number=number: len(store._engine._pool._blocks) == number + 2)
     assert served == [0, 1, 2, 3, 4]
 
 
-def waiting(store: Store) -> Any:
-    return store._engine._pool._waiting  # type: ignore[attr-defined]
+def empty_block(store: Store) -> None:
+    with store.transaction():
+        pass
+
+
+@pytest.mark.parametrize("size", [1, 3])
+def test_open_transactions_leave_one_connection_for_single_calls(
+    pg_url: str, watcher: psycopg.Connection, size: int
+) -> None:
+    with alkstore.open(pg_url, pool_size=size) as store, ThreadPoolExecutor(2 * size) as threads:
+        blocks, together = store._engine._pool._blocks, threading.Barrier(size)
+
+        def claim_in_block(_: int) -> object:
+            with store.transaction():
+                if not together.broken:
+                    until(lambda: len(blocks) == 2 * size)  # the others wait for a connection
+                job = store.queue("q").claim_one("w")
+                with suppress(threading.BrokenBarrierError):
+                    together.wait(60)
+                together.abort()
+                return job
+
+        assert list(threads.map(claim_in_block, range(2 * size))) == [None] * 2 * size
+        until(lambda: len(sessions(watcher)) == size + 1)
+
+
+def test_single_calls_alone_use_at_most_pool_size_connections(
+    pg_url: str, watcher: psycopg.Connection, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with alkstore.open(pg_url, pool_size=1) as store, ThreadPoolExecutor(1) as threads:
+        with watcher.transaction():
+            watcher.execute("LOCK alkstore._job")
+            first = threads.submit(store.queue("q").enqueue, 1)
+            until(lambda: not store._engine._pool._free_slots)
+            monkeypatch.setattr(pool, "_ACQUIRE_TIMEOUT_S", 0.1)
+            with pytest.raises(Busy, match=r"no pooled connection .* \(pool_size=1\)"):
+                store.payload_limit()
+        assert first.result() == 1
 
 
 def test_a_pool_timeout_raises_busy(pg_url: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(pool, "_ACQUIRE_TIMEOUT_S", 0.1)
     with alkstore.open(pg_url, pool_size=1) as store:
         with store.transaction(), ThreadPoolExecutor(1) as threads:
-            waits = threads.submit(store.queue("q").next_due)
+            waits = threads.submit(empty_block, store)
             with pytest.raises(Busy, match=r"no pooled connection .* \(pool_size=1\)"):
                 waits.result()
-        assert store.queue("q").next_due() is None
+        empty_block(store)
 
 
 def test_closing_the_store_raises_store_closed_in_waiting_threads(pg_url: str) -> None:
     store = alkstore.open(pg_url, pool_size=1)
-    with ThreadPoolExecutor(1) as threads:
-        with store.transaction() as tx:
-            waits = threads.submit(store.queue("q").next_due)
-            until(lambda: waiting(store))
-            engine = store._engine
-            store.close()
-            with pytest.raises(StoreClosed):
-                waits.result(60)
-            assert tx.connection.execute("SELECT 1").fetchone() == (1,)
-        assert engine._pool._idle == type(engine._pool._idle)()  # type: ignore[attr-defined]
+    store_pool = store._engine._pool
+    with ThreadPoolExecutor(2) as threads, store.transaction() as tx:
+        extra = store_pool._check_out(time.monotonic())
+        waits = [threads.submit(store.queue("q").next_due), threads.submit(empty_block, store)]
+        until(lambda: store_pool._waiting and len(store_pool._blocks) == 2)
+        store.close()
+        assert [type(each.exception(20)) for each in waits] == [StoreClosed] * 2
+        assert tx.connection.execute("SELECT 1").fetchone() == (1,)
+        store_pool._release(extra)
+    assert not store_pool._idle
 
 
 def test_the_pool_closes_idle_connections(
