@@ -5,7 +5,6 @@ import sqlite3
 from contextlib import closing, contextmanager, suppress
 from unittest import mock
 
-import psycopg
 import pytest
 from sqlalchemy import AsyncAdaptedQueuePool, create_engine, event, text
 from sqlalchemy.exc import IntegrityError
@@ -14,7 +13,6 @@ from sqlalchemy.orm import Session, scoped_session, sessionmaker
 
 import alkstore
 from alkstore.tasks import App
-from alkstore.tasks.core.inline import blocked
 from alkstore.testing import enqueued
 
 INSERT = "INSERT INTO orders (id) VALUES (1)"
@@ -255,27 +253,6 @@ def test_the_mode_can_be_patched():
         with mock.patch.object(app, "inline", value):
             assert app.inline is value
         assert app.inline == "on_commit"
-
-
-def test_a_task_that_waits_for_its_caller_is_reported(pg_url, monkeypatch):
-    monkeypatch.setattr(blocked, "_CHECK_INTERVAL_S", 0.05)
-    alkstore.install(pg_url)
-    lock, reports = "SELECT pg_advisory_xact_lock(1)", []
-    with closing(App(pg_url, inline=True, pool_size=1)) as app, psycopg.connect(pg_url) as other:
-
-        def cancel_when_reported(record):
-            if "waiting forever" in record.msg:
-                reports.append(record.getMessage())
-                other.cancel_safe()
-
-        monkeypatch.setattr(blocked.log, "filters", [cancel_when_reported])
-        stuck = app.task(lambda: other.execute(lock).close(), name="stuck", max_attempts=1)
-        with app.store.transaction() as tx:
-            tx.connection.execute(lock)
-            with pytest.raises(psycopg.errors.QueryCanceled):
-                stuck.using(tx=tx).enqueue()
-            report = f'process {tx.connection.info.backend_pid}): use App(inline="on_commit")'
-        assert report in reports[0]
 
 
 def test_a_task_that_its_caller_locks_out_of_sqlite_says_so(sqlite_path):

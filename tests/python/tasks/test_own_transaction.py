@@ -9,12 +9,10 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import AsyncExitStack, ExitStack, closing, contextmanager, suppress
 from contextvars import copy_context
 from urllib.parse import urlsplit
-from uuid import uuid4
 
 import aiosqlite
 import asyncpg
 import psycopg
-import psycopg2
 import pytest
 from sqlalchemy import NullPool, create_engine
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
@@ -22,7 +20,7 @@ from sqlalchemy.orm import Session, scoped_session, sessionmaker
 
 import alkstore
 from alkstore import Busy
-from alkstore._engines.postgres import own_locks
+from alkstore._engines.postgres import job_locks
 from alkstore._engines.target import is_postgres
 from alkstore.tasks import App, current_job
 from alkstore.testing import drain
@@ -40,7 +38,8 @@ def url(engine, request):
 
 @pytest.fixture
 def store(url, monkeypatch):
-    monkeypatch.setattr(own_locks, "_CHECK_INTERVAL_S", 0.05)
+    monkeypatch.setattr(job_locks, "_IDLE_LIMIT_S", 0.05)
+    monkeypatch.setattr(job_locks, "_RECHECK_S", 0.05)
     with alkstore.open(url, busy_timeout_s=0.05) as store:
         yield store
 
@@ -366,83 +365,144 @@ def test_a_rolled_back_savepoint_is_not_joined(store, job):
 
 @pytest.fixture
 def checks(monkeypatch):
-    """Gains an item whenever a waiting call looks for this process's transactions."""
-    made, find = [], own_locks._open_transactions
-    monkeypatch.setattr(own_locks, "_open_transactions", lambda: made.append(1) or find())
+    """Gains an item whenever a waiting call looks for an idle transaction."""
+    made, find = [], job_locks.idle_blocker
+    monkeypatch.setattr(job_locks, "idle_blocker", lambda *given: made.append(1) or find(*given))
     return made
 
 
+@pytest.fixture(params=["direct", "restricted", "pooled"])
+def worker_url(request, url):
+    """A restricted role cannot see the state of the sessions that `url` opens."""
+    if request.param == "pooled":
+        if pgbouncer.program() is None:
+            pytest.skip("no pgbouncer")
+        with pgbouncer.PgBouncer(urlsplit(url).port, "transaction", pool_size=6) as pooler:
+            yield pooler.url(url.rpartition("/")[2])
+    else:
+        yield (
+            url if request.param == "direct" else request.getfixturevalue("roles").create("worker")
+        )
+
+
+@pytest.fixture
+def workers_job(store, worker_url):
+    store.queue("q").enqueue(1)
+    with alkstore.open(worker_url) as workers_store:
+        yield workers_store.queue("q").claim_one("w")
+
+
 @contextmanager
-def locked_by_another_process(url):
-    program = f"import psycopg; (c := psycopg.connect({url!r})).execute({LOCK!r}); input('.')"
-    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
-    with subprocess.Popen([sys.executable, "-c", program], **pipes) as process:
-        assert process.stdout.read(1) == b"."
-        yield
-        process.stdin.write(b"\n")
-
-
-@pytest.mark.parametrize("engine", ["postgres"])
-def test_a_call_keeps_waiting_for_a_table_lock(url, job, checks):
-    with ThreadPoolExecutor() as threads, connect(url) as upgrade:
-        upgrade.execute("LOCK alkstore._job")
-        reply = threads.submit(job.set_progress, 1)
-        until(lambda: len(checks) > 2 or reply.done())
-    assert reply.result()
-
-
-@pytest.mark.parametrize("engine", ["postgres"])
-def test_a_call_keeps_waiting_for_another_process(store, url, job, checks):
-    with ThreadPoolExecutor() as threads, locked_by_another_process(url), connect(url) as unrelated:
-        store.queue("q").enqueue(2, tx=unrelated)
-        reply = threads.submit(job.ack)
-        until(lambda: len(checks) > 2 or reply.done())
-    assert reply.result()
-
-
-@pytest.mark.parametrize("engine", ["postgres"])
-def test_a_restricted_role_finds_the_transactions_of_every_driver(store, url):
-    async def check(job):
-        for driver in psycopg, psycopg2:
-            with closing(driver.connect(url)) as tx:
-                tx.cursor().execute(LOCK)
-                with pytest.raises(Busy, match=f"process {tx.info.backend_pid}"):
-                    job.ack()
-        async with AsyncExitStack() as stack:
-            await (await begin("pool", store, url, stack)).execute(LOCK)
-            with pytest.raises(Busy, match="as tx="):
-                job.ack()
-
-    store.queue("q").enqueue(1)
-    role = f"worker_{uuid4().hex}"
-    with psycopg.connect(url, autocommit=True) as admin:
-        admin.execute(f"CREATE ROLE {role} LOGIN; SELECT alkstore.grant_worker('{role}')")
+def working(url, statements):
+    """Keep a transaction active after its statements, until the end of the block."""
+    sleeping = "SELECT FROM pg_stat_activity WHERE pid = %s AND wait_event = 'PgSleep'"
+    with (
+        ThreadPoolExecutor() as threads,
+        psycopg.connect(url, autocommit=True) as tx,
+        psycopg.connect(url, autocommit=True) as watcher,
+    ):
+        pid = tx.info.backend_pid
+        threads.submit(tx.execute, f"{statements}; SELECT pg_sleep(600)")
         try:
-            with alkstore.open(f"{url}{'&' if '?' in url else '?'}user={role}") as restricted:
-                asyncio.run(check(job := restricted.queue("q").claim_one("w")))
-                assert job.ack()
+            until(lambda: watcher.execute(sleeping, [pid]).rowcount)
+            yield
         finally:
-            admin.execute(f"DROP OWNED BY {role}; DROP ROLE {role}")
+            tx.cancel_safe()
 
 
-@pytest.mark.skipif(pgbouncer.program() is None, reason="no pgbouncer")
+def assert_keeps_waiting(call, checks, obstacle):
+    with ThreadPoolExecutor() as threads, obstacle:
+        checks.clear()
+        reply = threads.submit(call)
+        until(lambda: len(checks) > 2 or reply.done())
+        assert not reply.done()
+    assert reply.result()
+
+
 @pytest.mark.parametrize("engine", ["postgres"])
-def test_joining_and_the_timeout_work_behind_pgbouncer(store, url, checks):
+def test_only_an_idle_transaction_ends_the_wait(request, url, workers_job, checks):
+    with connect(url) as tx:
+        tx.execute(LOCK)
+        with pytest.raises(Busy, match=rf"process {tx.info.backend_pid}\): .* as tx="):
+            workers_job.ack()
+        tx.rollback()
+    assert_keeps_waiting(workers_job.heartbeat, checks, working(url, "LOCK alkstore._job"))
+    if "restricted" not in request.node.name:
+        assert_keeps_waiting(workers_job.ack, checks, working(url, LOCK))
+
+
+@pytest.mark.parametrize("engine", ["postgres"])
+def test_a_call_is_not_cancelled_for_the_blocker_of_another_job(store, url, workers_job, checks):
+    store.queue("q").enqueue(2)
+    other = workers_job._store.queue("q").claim_one("w")
+    waiting = "SELECT FROM pg_locks WHERE NOT granted"
+    with ThreadPoolExecutor() as threads, connect(url) as idle:
+        idle.execute("SELECT alkstore.heartbeat('q', %s, 1)", [other.id])
+        # A hidden session counts as active only while it waits for a lock.
+        with connect(url) as holder, working(url, "SELECT pg_advisory_xact_lock(1)"):
+            holder.execute("SELECT alkstore.heartbeat('q', %s, 1)", [workers_job.id])
+            held = threads.submit(holder.execute, "SELECT pg_advisory_xact_lock(1)")
+            until(lambda: idle.execute(waiting).rowcount)
+            reply = threads.submit(workers_job.heartbeat)
+            while len(checks) < 8:
+                with pytest.raises(Busy, match="as tx="):
+                    other.heartbeat()
+            assert not reply.done()
+            holder.cancel_safe()
+            held.exception()
+    assert reply.result()
+
+
+@pytest.mark.parametrize("engine", ["postgres"])
+def test_an_idle_transaction_is_found_behind_a_waiting_upgrade(url, job):
+    with ThreadPoolExecutor() as threads, connect(url) as upgrade, connect(url) as tx:
+        tx.execute(LOCK)
+        locked = threads.submit(upgrade.execute, "LOCK alkstore._job")
+        until(lambda: tx.execute("SELECT FROM pg_locks WHERE NOT granted").rowcount)
+        with pytest.raises(Busy, match=f"process {tx.info.backend_pid}"):
+            job.ack()
+        tx.rollback()
+        locked.result()
+
+
+@pytest.mark.parametrize("engine", ["postgres"])
+def test_a_lock_timeout_replaces_the_limit(store, url):
     store.queue("q").enqueue(1)
-    with pgbouncer.PgBouncer(urlsplit(url).port, "transaction") as pooler:
-        pooled_url = pooler.url(url.rpartition("/")[2])
-        with alkstore.open(pooled_url) as pooled, connect(pooled_url) as tx:
-            job = pooled.queue("q").claim_one("w")
-            assert job.heartbeat(tx=tx)
-            assert job.set_progress(1)
-            tx.commit()
-            tx.execute("SELECT alkstore.heartbeat('q', %s, 1)", [job.id])
-            with pytest.raises(Busy, match="as tx="):
-                job.set_progress(2)
-            tx.rollback()
-            with ThreadPoolExecutor() as threads, locked_by_another_process(pooled_url):
-                checks.clear()
-                reply = threads.submit(job.heartbeat)
-                until(lambda: len(checks) > 2 or reply.done())
-            assert reply.result()
-    assert committed(store, job) == 1
+    with alkstore.open(f"{url}?options=-c%20lock_timeout%3D1s") as limited, connect(url) as tx:
+        job = limited.queue("q").claim_one("w")
+        tx.execute(LOCK)
+        with pytest.raises(Busy, match=r"\(lock timeout\): .* as tx="):
+            job.ack()
+
+
+@pytest.mark.parametrize("engine", ["postgres"])
+def test_a_statement_timeout_keeps_its_own_message(store, url, job):
+    with working(url, LOCK), suppress(KeyError), store.transaction() as tx:
+        tx.connection.execute("SET LOCAL statement_timeout = 200")
+        with pytest.raises(Busy, match=r"^canceling statement due to statement timeout"):
+            job.ack()
+        raise KeyError
+
+
+@pytest.mark.parametrize("engine", ["postgres"])
+def test_the_wait_ends_if_no_connection_is_left_for_the_check(store, url, roles):
+    store.queue("q").enqueue(1)
+    with alkstore.open(roles.create("worker")) as limited, connect(url) as tx:
+        job = limited.queue("q").claim_one("w")
+        roles.owner.execute(f'ALTER ROLE "{roles._made[0]}" CONNECTION LIMIT 1')
+        tx.execute(LOCK)
+        with pytest.raises(Busy, match=r"no connection was available .* as tx="):
+            job.ack()
+
+
+@pytest.mark.parametrize("worker_url", ["pooled"], indirect=True)
+@pytest.mark.parametrize("engine", ["postgres"])
+def test_joining_and_the_limit_work_behind_pgbouncer(store, worker_url, workers_job):
+    with connect(worker_url) as tx:
+        assert workers_job.heartbeat(tx=tx)
+        assert workers_job.set_progress(1)
+        tx.commit()
+        tx.execute(LOCK)
+        with pytest.raises(Busy, match="as tx="), workers_job._store.transaction():
+            workers_job.ack()
+    assert committed(store, workers_job) == 1
