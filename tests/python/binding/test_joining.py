@@ -12,7 +12,7 @@ import pytest
 
 import alkstore
 from alkstore import AlkstoreError, Busy, TransactionAborted
-from alkstore._engines.postgres import own_locks
+from alkstore._engines.postgres import job_locks
 from alkstore.tasks import App, current_job
 from alkstore.testing import adrain, drain, enqueued
 from tests.harness import pgbouncer
@@ -141,7 +141,7 @@ def test_an_ack_in_repeatable_read_reports_a_claim_that_was_lost_since_the_snaps
 
 @on_postgres
 def test_a_joined_ack_names_another_transaction_that_blocks_it(store, url, job, monkeypatch):
-    monkeypatch.setattr(own_locks, "_CHECK_INTERVAL_S", 0.05)
+    monkeypatch.setattr(job_locks, "_IDLE_LIMIT_S", 0.05)
     with psycopg.connect(url) as other:
         other.execute("SELECT alkstore.heartbeat('q', %s, 1)", [job.id])
         with pytest.raises(Busy, match="as tx="), store.transaction():
