@@ -5,7 +5,7 @@ from contextlib import suppress
 from functools import partial
 
 from ..errors import InvalidOption
-from . import Call, Calls, Execute, Script, no_result_set, value
+from . import Call, Calls, Execute, Script, no_result_set, run_script, value
 
 # Settings of a PostgreSQL transaction.
 READ_COMMITTED = Call("SET TRANSACTION ISOLATION LEVEL READ COMMITTED", (), no_result_set)
@@ -52,9 +52,9 @@ _BATCH = Savepoint("alkstore_batch")
 def atomically[T](
     calls: Calls, script: Callable[[], Script[T]], is_one_statement: bool = False
 ) -> Call[T]:
-    """Run a script in a `tx` so that it cannot commit in part, even in autocommit mode.
+    """Run a script in a `tx` so that it cannot commit in part, even if its error is caught.
 
-    PostgreSQL refuses that mode, unless the script writes with only one statement there.
+    PostgreSQL refuses autocommit mode, unless the script writes with only one statement there.
     """
     if calls.IS_SQLITE:
         script = partial(_in_savepoint, script)
@@ -76,7 +76,7 @@ def _in_transaction[T](script: Callable[[], Script[T]]) -> Script[T]:
             "invalid_option: tx is in autocommit mode, and this call needs a transaction: "
             "begin one, or omit tx"
         )
-    return (yield from script())
+    return (yield from _BATCH.around(script()))
 
 
 def _in_savepoint[T](script: Callable[[], Script[T]]) -> Script[T]:
@@ -92,12 +92,11 @@ def _with_write_lock[T](script: Callable[[], Script[T]]) -> Script[T]:
 
 
 def allows_savepoints(calls: Calls, execute: Execute) -> bool:
-    """False in PostgreSQL's autocommit mode."""
-    try:
-        atomically(calls, Call("SELECT 1", (), list).as_script)(execute)
-    except InvalidOption:
-        return False
-    return True
+    """False in PostgreSQL's autocommit mode. On SQLite, this begins the caller's transaction."""
+    if calls.IS_SQLITE:
+        execute(WRITE_NOTHING)
+        return True
+    return run_script(_is_in_block(), execute)
 
 
 def install_if_absent(statements: Callable[[], Iterable[str]]) -> Call[None]:

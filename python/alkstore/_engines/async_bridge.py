@@ -90,7 +90,7 @@ def catching(errors: list[BaseException], function: Callable[[], Any]) -> Any:
         errors.append(error)
 
 
-def _complete[T](future: Future[T], call: Callable[[], T]) -> None:
+def complete[T](future: Future[T], call: Callable[[], T]) -> None:
     """Run a call unless its future was cancelled, and store the outcome there."""
     if future.set_running_or_notify_cancel():
         try:
@@ -116,7 +116,7 @@ class ThreadPool(ThreadPoolExecutor):
             with submitting:
                 if replacement is None:
                     return function(*args, **kwargs)
-                return _complete(replacement, partial(function, *args, **kwargs))
+                return complete(replacement, partial(function, *args, **kwargs))
 
         with submitting:
             try:
@@ -151,7 +151,7 @@ class DedicatedThread(Executor):
 
     def submit[T](self, function: Callable[..., T], /, *args: Any, **kwargs: Any) -> Future[T]:
         future: Future[T] = Future()
-        self._work.put(partial(_complete, future, partial(function, *args, **kwargs)))
+        self._work.put(partial(complete, future, partial(function, *args, **kwargs)))
         return future
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
