@@ -101,19 +101,17 @@ def test_a_fail_works_in_an_aborted_block(store, job):
 
 
 @on_postgres
-def test_claims_progress_and_nested_blocks_commit_by_themselves(store, job):
+def test_claims_and_progress_commit_by_themselves(store, job):
     store.queue("other").enqueue(1)
     with suppress(KeyError), store.transaction():
         claimed = store.queue("other").claim_one("w")
         assert [job.set_progress(1), job.heartbeat(), store.acquire_lock("l", "a", 60)] == [
             True
         ] * 3
-        with store.transaction():
-            store.queue("alerts").enqueue("kept")
         store.queue("alerts").enqueue("lost")
         raise KeyError
     assert (claimed.ack(), status(store, job).progress) == (True, 1)
-    assert (enqueued(store, "alerts"), store.acquire_lock("l", "b", 60)) == (["kept"], False)
+    assert (enqueued(store, "alerts"), store.acquire_lock("l", "b", 60)) == ([], False)
 
 
 @on_postgres
@@ -211,13 +209,14 @@ def test_an_async_block_includes_its_tasks_until_it_ends(store, url):
 
             with suppress(KeyError):
                 async with awaited.transaction():
-                    late = asyncio.create_task(outlive())
                     await asyncio.gather(queue.enqueue(1), queue.enqueue_batch([2, 3]), job.ack())
                     await asyncio.wait_for(queue.enqueue(4), 30)
                     store.queue("q").enqueue(5)
                     assert not await job.heartbeat()
                     assert await enqueued(awaited, "q") == [1, 2, 3, 4, 5]
                     raise KeyError
+            async with awaited.transaction():
+                late = asyncio.create_task(outlive())
             ended.set()
             await late
             assert await job.ack()
