@@ -6,7 +6,7 @@ import pytest
 
 import alkstore
 from alkstore._calls import reserved
-from alkstore.tasks.arguments import values
+from alkstore.tasks.arguments import hints
 from tests.harness.releases import ROOT
 
 pytestmark = pytest.mark.slow
@@ -23,7 +23,7 @@ def test_the_page_lists_exactly_the_defined_names():
     page = (ROOT / "docs/reference/reserved-names.md").read_text(encoding="utf-8")
     listed = re.findall(r"^\| `(.+?)` \|", page, re.MULTILINE)
     assert sorted(listed) == sorted(
-        [*DEFINED, values.ZONE, values.UNSET, values.DEFAULTS, values.NOT, values.KEY]
+        [*DEFINED, hints.ZONE, hints.UNSET, hints.DEFAULTS, hints.NOT, hints.KEY]
     )
 
 

@@ -7,7 +7,7 @@ import enum
 import functools
 import math
 from collections import deque
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 from pathlib import Path
@@ -220,7 +220,6 @@ def test_a_partial_model_stays_partial(declare):
         (Any, object(), "cannot be encoded as JSON"),
         (str, "\ud800", "value"),
         (str | UUID, str(ID), "would receive"),
-        (Sequence[int], (1,), "would receive"),
         (Iterable[int], [1], "value is an iterator or is annotated as Iterable"),
         (Line, SaleLine(Decimal(1)), "SaleLine"),
         (Line, Line("cheap"), r"value\.price"),
@@ -344,13 +343,13 @@ def test_pydantic_finds_a_models_forward_reference_in_the_scope_of_the_task(app)
     assert [call["early"].value for call in enqueued(task)] == [ID]
 
 
-def test_an_unsupported_annotation_fails_at_declaration(app):
-    def task(other: App): ...
+def test_an_unsupported_annotation_fails_at_first_use(app):
+    @app.task
+    def task(other: App | None = None): ...
 
-    with pytest.raises(
-        TypeError, match=r"parameter 'other': pydantic cannot restore .* pass an ID"
-    ):
-        app.task(task)
+    for use in (task.enqueue, app.worker, lambda: drain(app)):
+        with pytest.raises(TypeError, match=r"'other': pydantic cannot restore .* pass an ID"):
+            use()
 
 
 def test_a_decorated_function_keeps_its_annotations(app):

@@ -112,7 +112,7 @@ def test_a_pass_through_decorator_keeps_every_check(app, decorate):
     def unsupported(value: Connection | None = None): ...
 
     with pytest.raises(TypeError, match="cannot restore"):
-        app.task(decorate(unsupported))
+        app.task(decorate(unsupported)).enqueue()
     function = decorate(lambda value: None)
     with pytest.raises(InvalidOption, match="needs a default"):
         app.task(function, schedule="@every 1h")
