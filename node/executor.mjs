@@ -117,20 +117,19 @@ export class Executor {
     }
     const startedAt = performance.now();
     this.#lastStartAt = startedAt;
-    await new Promise((resolve) => {
-      const freeHandler = () => resolve(undefined);
-      const attempt = new Attempt(lease, this.#context, () => {
-        if (this.#alone === lease) this.#alone = undefined;
-        freeHandler();
-      });
-      const ended = attempt.run().then((outcome) => {
-        this.#attempts.delete(attempt);
-        this.#finish(lease, outcome);
-        freeHandler();
-      });
-      this.#attempts.set(attempt, ended);
-      if (this.#context.stage() !== "serving") attempt.startShutdown(); // The handler itself has started it.
+    const { promise: handlerIsFree, resolve: freeHandler } = /** @type {PromiseWithResolvers<void>} */ (Promise.withResolvers());
+    const attempt = new Attempt(lease, this.#context, () => {
+      if (this.#alone === lease) this.#alone = undefined;
+      freeHandler();
     });
+    const ended = attempt.run().then((outcome) => {
+      this.#attempts.delete(attempt);
+      this.#finish(lease, outcome);
+      freeHandler();
+    });
+    this.#attempts.set(attempt, ended);
+    if (this.#context.stage() !== "serving") attempt.startShutdown(); // The handler itself has started it.
+    await handlerIsFree;
     this.#policy.recordFinished(performance.now() - startedAt);
   }
 

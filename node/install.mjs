@@ -3,7 +3,6 @@
 import { readFile } from "node:fs/promises";
 import { checkNames, DEFAULT_SCHEMA } from "./options.mjs";
 import { loadDriver } from "./postgres-pool.mjs";
-import { SqliteFile } from "./sqlite-connection.mjs";
 import { openSqlite, postgresSettingsOf } from "./target.mjs";
 
 /** @param {import("./client.mjs").Engine} engine */
@@ -36,12 +35,12 @@ async function installOnPostgres(settings, schema) {
 /** @param {import("./target.mjs").OpenSqlite} open */
 async function installOnSqlite(open) {
   const migration = await readMigration("sqlite");
-  const connection = await openSqlite(open);
+  const file = await openSqlite(open);
   try {
-    await new SqliteFile(connection).write(() => connection.exec(migration));
+    await file.write(() => file.db.exec(migration));
   } catch (error) {
     if (!/is already installed and cannot be downgraded/.test(String(error))) throw error;
   } finally {
-    connection.close();
+    file.close();
   }
 }

@@ -28,8 +28,9 @@ class Process {
    */
   async run(settings, serve) {
     const stop = new AbortController();
+    const signal = settings.signal ? AbortSignal.any([stop.signal, settings.signal]) : stop.signal;
     /** @type {Call} */
-    const call = { settings, stop, ended: serve(stop.signal).catch((error) => this.fail(error)) };
+    const call = { settings, stop, ended: serve(signal).catch((error) => this.fail(error)) };
     this.#add(call);
     await call.ended;
     if (this.#isStoppedByProcess(call)) await this.#stoppedCallsEnded();
@@ -59,18 +60,16 @@ class Process {
 
   /** @param {Call} call */
   #add(call) {
-    const { handleSignals, signal } = call.settings;
+    const { handleSignals } = call.settings;
     if (handleSignals && !this.#wasSignalled && !this.#handlesSignals()) process.on("SIGTERM", this.#onSignal).on("SIGINT", this.#onSignal);
     this.#calls.add(call);
-    signal?.addEventListener("abort", this.#stopCalls); // It is added only once, however many queues share the signal.
     this.#stopCalls();
   }
 
   /** @param {Call} call */
   #remove(call) {
-    const { signal } = call.settings;
     this.#calls.delete(call);
-    if (![...this.#calls].some((each) => each.settings.signal === signal)) signal?.removeEventListener("abort", this.#stopCalls);
+    call.stop.abort(); // Until then, the application's signal would keep the worker in memory.
     if (this.#handlesSignals()) return;
     if (this.#wasSignalled) setTimeout(() => this.#exitIfHandlersRemain(), EXIT_DELAY_MS).unref();
     else this.#stopListening();
@@ -89,12 +88,12 @@ class Process {
     return Promise.all([...this.#calls].filter((each) => this.#isStoppedByProcess(each)).map((each) => each.ended));
   }
 
-  #stopCalls = () => {
+  #stopCalls() {
     for (const call of this.#calls) {
       call.failure ??= this.#failure;
-      if (this.#isStoppedByProcess(call) || call.settings.signal?.aborted) call.stop.abort();
+      if (this.#isStoppedByProcess(call)) call.stop.abort();
     }
-  };
+  }
 
   #onSignal = () => {
     if (!this.#wasSignalled) setTimeout(() => this.#stopListening(), REPEATED_SIGNAL_MS).unref();

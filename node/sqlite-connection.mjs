@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { CALL_TIMEOUT_MS } from "./database.mjs";
+import { DriverCheck } from "./sqlite-drivers.mjs";
 
 /** @typedef {{ prepare(sql: string): any, exec(sql: string): unknown, close(): unknown }} SqliteConnection */
 
@@ -53,23 +54,30 @@ const isLocked = (error) => /database (table |schema )?is locked/.test(String(er
 /** @param {unknown} error */
 export const isTransient = (error) => isLocked(error) || /database or disk is full|disk I\/O error/.test(String(error));
 
-/** The worker's own connection. */
+/** The worker's own connection. Opening, writing and closing throw if the process also uses another driver for the file. */
 export class SqliteFile {
-  #db;
+  #drivers;
   #hasWal = false;
 
   /** @param {SqliteConnection} db */
   constructor(db) {
-    this.#db = db;
+    this.db = db;
     // The driver's wait for a lock blocks the event loop, and with it any handler that holds the lock.
     db.exec("PRAGMA busy_timeout = 0");
+    this.#drivers = new DriverCheck(db);
+    this.#drivers.run();
+  }
+
+  close() {
+    this.#drivers.run();
+    this.db.close();
   }
 
   /** @type {(sql: string, ...values: unknown[]) => Promise<any[]>} */
   read(sql, ...values) {
     return whenUnlocked(() => {
       if (!this.#hasWal) this.#turnOnWal();
-      return all(this.#db, sql, ...values);
+      return all(this.db, sql, ...values);
     });
   }
 
@@ -82,10 +90,11 @@ export class SqliteFile {
   write(run) {
     return whenUnlocked(() => {
       if (!this.#hasWal) this.#turnOnWal();
-      this.#db.exec("BEGIN IMMEDIATE");
+      this.#drivers.runIfDue();
+      this.db.exec("BEGIN IMMEDIATE");
       try {
         const result = run();
-        this.#db.exec("COMMIT");
+        this.db.exec("COMMIT");
         return result;
       } catch (error) {
         this.#rollBack();
@@ -97,16 +106,16 @@ export class SqliteFile {
   // Without WAL, a reader can make the application's commits fail. A migration cannot turn it on, because it runs in a transaction.
   #turnOnWal() {
     try {
-      this.#db.exec("PRAGMA busy_timeout = 20; PRAGMA journal_mode = WAL"); // Without a short wait, readers could starve the change.
+      this.db.exec("PRAGMA busy_timeout = 20; PRAGMA journal_mode = WAL"); // Without a short wait, readers could starve the change.
       this.#hasWal = true;
     } finally {
-      this.#db.exec("PRAGMA busy_timeout = 0");
+      this.db.exec("PRAGMA busy_timeout = 0");
     }
   }
 
   #rollBack() {
     try {
-      this.#db.exec("ROLLBACK");
+      this.db.exec("ROLLBACK");
     } catch {
       // Some errors, such as a full disk, have already rolled back.
     }

@@ -23,7 +23,7 @@ await work(target.startsWith("postgres") ? target : () => new Database(target), 
   if (Number(job.attempt) < 4) throw new Error("again");
   const methods = Object.getOwnPropertyNames(Job.prototype).slice(1);
   const show = (_, value) => (typeof value === "bigint" ? `${value}n` : (value ?? null));
-  console.log(JSON.stringify([job, methods], show));
+  console.log(JSON.stringify([{ ...job }, methods], show));
   stop.abort();
 }, { signal: stop.signal });
 """
@@ -61,6 +61,7 @@ def test_a_job_has_the_fields_and_methods_of_the_guide(node_copy, engine, target
         "max_attempts": 20,
         "isLastAttempt": False,  # As strings, "3" is greater than "20".
         "created_at": created_at,
+        "data": "é",
         "payload": fields["payload"],
         "queue": "emails/tenant=acme",
         "tenant": "acme",

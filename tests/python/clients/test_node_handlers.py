@@ -224,3 +224,26 @@ def test_a_full_disk_ends_neither_the_worker_nor_an_ack(run_node, target, webhoo
     error = "SqliteError: database or disk is full"
     assert run_node(code)[0] == f"queue webhooks: job {job_id}: ack failed: {error}\n"
     assert is_gone(webhooks, job_id)
+
+
+@on_sqlite
+def test_a_failed_disposal_does_not_hide_the_handlers_error(run_node, store, select):
+    store.queue("webhooks", max_attempts=2, backoff_base_s=0).enqueue_batch(range(3))
+    code = """
+        const resource = { [Symbol.asyncDispose]: () => Promise.reject(new Error("cannot close")) };
+        async function charge(error) {
+          await using first = resource, second = resource;
+          throw error;
+        }
+        const wrap = (cause) => Promise.reject(new Fail("wrapped", { cause }));
+        await drain((job) => [
+          () => charge(new Error("declined")),
+          () => charge(new Fail("stolen")),
+          () => charge(new Error("expired")).catch(wrap),
+        ][job.data]());"""
+    _, log = run_node(code)
+    assert log.count("a disposal failed after an earlier error: Error: cannot close") == 6
+    dead = select("attempts, last_error", "dead_jobs ORDER BY job_id")
+    summaries = [(attempts, error.splitlines()[0]) for attempts, error in dead]
+    assert summaries == [(2, "Error: declined"), (1, "stolen"), (1, "wrapped")]
+    assert "Caused by: Error: expired" in dead[2][1]

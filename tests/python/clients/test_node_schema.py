@@ -24,7 +24,7 @@ def empty(engine, request, tmp_path, node_copy):
 
 
 def test_a_worker_refuses_an_old_schema_until_install_upgrades_it(run_node, engine, empty):
-    migration = read_file("0.31.0", f"docs/install/alkstore-{engine}-migration.sql")
+    migration = read_file("0.32.0", f"docs/install/alkstore-{engine}-migration.sql")
     if engine == "postgres":
         with psycopg.connect(empty) as connection:
             connection.execute(migration)
@@ -33,7 +33,7 @@ def test_a_worker_refuses_an_old_schema_until_install_upgrades_it(run_node, engi
             connection.executescript(migration)
     code = """
         await enqueue(connect(), "webhooks", "kept");
-        await assert.rejects(drain(() => {}), /has alkstore 0.31.0, .* call install/);
+        await assert.rejects(drain(() => {}), /has alkstore 0.32.0, .* call install/);
         await Promise.all([install(database), install(database)]);
         await drain((job) => console.log(job.data, Number(job.attempt)));"""
     assert run_node(IMPORT + code, target=empty) == ("kept 1\n", "")

@@ -105,6 +105,25 @@ def test_run_at_is_never_early_and_the_present_is_ready(run_node, store):
     assert present.condition == "ready"
 
 
+@on_sqlite
+def test_run_at_takes_a_temporal_time_that_has_a_zone(run_node, store):
+    code = """
+        const add = (run_at) => enqueue(connect(), "q", 1, { run_at });
+        const zoned = Temporal.ZonedDateTime.from("2040-01-02T12:04:05[Asia/Tokyo]");
+        console.log(String(add(zoned)), String(add(zoned.toInstant())));
+        for (const time of [zoned.toPlainDateTime(), zoned.epochMilliseconds, new Date(NaN)]) {
+          assert.throws(() => add(time), /Invalid run_at/);
+        }"""
+    times = [store.queue("q").get_job(int(each)).run_at for each in run_node(code)[0].split()]
+    assert times == [datetime(2040, 1, 2, 3, 4, 5, tzinfo=UTC)] * 2
+
+
+def test_data_with_large_integers_can_be_enqueued_again(run_node, store, select):
+    store.queue("webhooks").enqueue([2**63, -(2**70), 1, None])
+    run_node('await drain((job) => enqueue(connect(), "next", job.data));')
+    assert select("CAST(payload AS text)", "jobs") == [(f"[{2**63},{-(2**70)},1,null]",)]
+
+
 def test_the_later_of_run_at_and_delay_s_counts(run_node, clock, store):
     code = """
         for (const run_at of [new Date("2040-01-02T03:04:05Z"), new Date(0)]) {
@@ -235,6 +254,23 @@ def test_an_ack_never_commits_apart_from_the_handlers_transaction(run_node, stor
     error = "the handler called job.ack, but its transaction did not commit"
     assert select("last_error", "dead_jobs") == [(error,)] * 5
     assert select("sum(done), sum(retried)", "activity") == [(0, 5)]
+
+
+@on_postgres
+def test_the_guide_debounces_finds_moves_and_cancels_a_job_by_its_key(run_node, store, select):
+    index = store.queue("index")
+    index.enqueue("started", unique_key="a")
+    index.claim_one("worker").retry(delay_s=60)
+    index.enqueue("other", unique_key="b")
+    index.debounce("a", "earlier", delay_s=5)
+    *steps, cancel = snippet("Debounce, find, move or cancel a job by its key").splitlines()
+    code = f"""{POOL} const key = "a", payload = ["latest"];
+        {"\n".join(steps)}
+        const [moved] = await rowsOf(`SELECT run_at FROM @jobs WHERE job_id = ${{job.job_id}}`);
+        console.log(job.payload, Math.round((moved.run_at - job.run_at) / 600_000) * 10);
+        {cancel}"""
+    assert run_node(code) == ("[ 'latest' ] 60\n", "")
+    assert select("payload::text", "jobs ORDER BY job_id") == [('"started"',), ('"other"',)]
 
 
 @on_postgres

@@ -24,7 +24,7 @@ from tests.python.helpers.workers import execute
 SOURCES = ROOT / "node"
 README = (SOURCES / "README.md").read_text()
 TOOLS = ROOT / "build/npm/node_modules"  # `make npm-package` installs these.
-OLDEST_SCHEMA = "0.32.0"  # A worker can restart before the migration has run.
+OLDEST_SCHEMA = "0.33.0"  # A worker can restart before the migration has run.
 
 IMPORTS = {
     "mjs": 'import { work } from "alkstore"; import { DatabaseSync } from "node:sqlite";',
@@ -97,6 +97,7 @@ work<{ to: string }>("postgresql://localhost/app", "emails", (job) => job.data.t
 });
 // @ts-expect-error
 work<{ to: string }>("postgresql://localhost/app", "emails", (job) => job.data.from);
+work<{ to: string }>("postgresql://localhost/app", "emails", (job) => ({ ...job }).data.to.length);
 work("postgresql://localhost/app", "emails", handle, options);
 work({ host: "localhost", ssl: true, password: async () => "secret" }, "emails", handle);
 work(() => connection, "emails", handle);
@@ -115,7 +116,10 @@ import { enqueue, work } from "alkstore";
 import pg from "pg";
 
 const id: string | null = await enqueue(new pg.Pool(), "emails", {});
-await enqueue(await new pg.Pool().connect(), "emails", {});
+await enqueue(await new pg.Pool().connect(), "emails", {}, { run_at: Temporal.Now.instant() });
+await enqueue(new pg.Pool(), "emails", {}, { run_at: Temporal.Now.zonedDateTimeISO() });
+// @ts-expect-error
+await enqueue(new pg.Pool(), "emails", {}, { run_at: Temporal.Now.plainDateTimeISO() });
 work("postgresql://localhost/app", "emails", (job) => job.ack(new pg.Client()).then(() => id));
 
 const settings: pg.PoolConfig = {};
@@ -143,7 +147,7 @@ def projects(tarball: Path, tmp_path_factory: pytest.TempPathFactory) -> dict[st
         (folder / "package.json").write_text("{}")
         shutil.copy(tarball, folder)
         for command, _, comment in (line.partition("#") for line in commands):
-            if engine == "postgres" or "PostgreSQL" not in comment:
+            if not comment or f"only for {engine}" in comment.lower():
                 arguments = [*command.split(), "--no-audit", "--no-fund", "--prefer-offline"]
                 subprocess.run(arguments, cwd=folder, check=True)
     return projects
@@ -151,8 +155,10 @@ def projects(tarball: Path, tmp_path_factory: pytest.TempPathFactory) -> dict[st
 
 @pytest.fixture
 def project(projects: dict[str, Path], tmp_path: Path) -> Path:
-    """A copy of the project that has only the package."""
-    return shutil.copytree(projects["sqlite"], tmp_path / "project")
+    """A project that has only the package."""
+    package = "node_modules/alkstore"
+    shutil.copytree(projects["sqlite"] / package, tmp_path / "project" / package)
+    return tmp_path / "project"
 
 
 def node(program: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
@@ -230,8 +236,9 @@ def test_a_batch_runs(engine, module, schema, projects, tmp_path, empty_pg_url):
     assert (done.stdout, done.stderr, done.returncode) == ("[1,[[0,1,3]]]\n", "", 0)
 
 
-def test_the_readme_and_the_guide_need_only_node_sqlite(project: Path) -> None:
-    assert [folder.name for folder in project.glob("node_modules/[!.]*")] == ["alkstore"]
+def test_the_readme_and_the_guide_run_on_sqlite(projects: dict[str, Path], tmp_path: Path) -> None:
+    project = tmp_path
+    (project / "node_modules").symlink_to(projects["sqlite"] / "node_modules")
     [first_job] = blocks(README, "js")
     for _ in range(2):  # The second start finds the schema.
         with running(first_job, project) as worker:
