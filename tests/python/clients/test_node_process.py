@@ -167,7 +167,6 @@ def test_a_claim_that_outlasts_the_grace_period_does_not_keep_the_process_alive(
 @on_postgres
 def test_an_outage_is_logged_once_for_all_queues(run_node):
     code = """
-        import { getEventListeners } from "node:events";
         const lines = [];
         const logger = { warn: (line) => lines.push(line), error: (line) => lines.push(line) };
         const stop = new AbortController();
@@ -176,10 +175,19 @@ def test_an_outage_is_logged_once_for_all_queues(run_node):
         const calls = Array.from({ length: 20 }, (_, number) =>
           work(settings, `q${number}`, () => {}, { logger, signal: stop.signal }));
         await until(() => lines.length > 0);
-        assert.equal(getEventListeners(stop.signal, "abort").length, 1); // More cause a warning.
         stop.abort();
         await Promise.all(calls);
-        assert.equal(getEventListeners(stop.signal, "abort").length, 0);
         assert.ok(lines.length <= 2 + (performance.now() - startedAt) / 1000, lines.join());
         for (const line of lines) assert.match(line, /^queue q\\d+: .* failed: Error: down$/);"""
     assert run_node(code) == ("", "")
+
+
+@on_sqlite
+def test_the_applications_signal_does_not_keep_a_finished_worker_in_memory(run_node):
+    code = """
+        const { signal } = (globalThis.stop = new AbortController());
+        const handlers = Array.from({ length: 5 }, () => () => {});
+        const references = handlers.map((each) => new WeakRef(each));
+        while (handlers.length > 0) await drain(handlers.pop(), { signal });
+        await until(() => gc() ?? references.some((each) => each.deref() === undefined));"""
+    assert run_node(code, NODE_OPTIONS="--expose-gc") == ("", "")
