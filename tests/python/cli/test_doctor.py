@@ -36,7 +36,7 @@ def test_doctor_prints_findings_with_working_remedies(
         1,
         """\
 CRITICAL  No worker: late
-  3 minutes without a worker: 1 job is ready to run
+  3 minutes behind, and has no worker: 1 job is ready to run
   To start a worker:  alkstore work late --exec …
 
 WARNING  Expired jobs not cleaned up: emails  [unswept]

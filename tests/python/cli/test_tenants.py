@@ -153,7 +153,7 @@ def test_doctor_reports_tenants_under_their_queue(command, store, clock):
     clock.advance(400)
     found = findings(command)
     assert {name: row["detail"] for name, row in found.items()} == {
-        "no worker": "6 minutes without a worker: 4 jobs are ready to run",
+        "no worker": "6 minutes behind, and has no worker: 4 jobs are ready to run",
         "lost workers": "6 minutes since a lease expired: w did not finish 2 jobs",
         "dead letters": "2 dead jobs, 2 with the error: no",
         "unswept": "2 expired jobs have not been moved to the dead-letter queue",

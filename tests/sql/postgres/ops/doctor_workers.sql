@@ -1,6 +1,6 @@
 -- Doctor's findings about silent workers, and about jobs that wait beside a worker
 BEGIN;
-SELECT plan(12);
+SELECT plan(16);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -160,7 +160,7 @@ SELECT alkstore.enqueue_batch('q/tenant=a', '[1, 2]', visibility_timeout_s => 90
 SELECT alkstore.claim('q/tenant=a', 'w');
 SELECT pg_temp.advance(301);
 SELECT pg_temp.expect($$ SELECT detail FROM alkstore.doctor WHERE subject = 'q' $$,
-  '5 minutes held by its limit of 1 at once: 1 job is ready to run');
+  '5 minutes held by its limit of 1 at once: 1 job is ready to run; job 1 has run the longest, for 5 minutes');
 SELECT pg_temp.verdict('[doctor] held by limit: of two limits, the one that holds the jobs is named');
 
 SELECT pg_temp.fresh();
@@ -179,7 +179,7 @@ SELECT alkstore.enqueue(queue => 'r', payload => '1');
 SELECT alkstore.claim(queue => 'r', worker_id => 'v');
 SELECT alkstore.check_in(worker_id => 'v', queue => 'q', handlers => 1, busy => 1);
 SELECT pg_temp.expect($$ SELECT severity, finding, detail FROM alkstore.doctor WHERE subject = 'q' $$,
-  'notice|falls behind|46 seconds behind: 1 job is ready to run; all handlers (--concurrency) are busy, and job 1 has run the longest, for 56 s');
+  'notice|falls behind|46 seconds behind: 1 job is ready to run; all handlers (--concurrency) are busy, and job 1 has run the longest, for 56 seconds');
 SELECT alkstore.set_limit(queue => 'q', concurrency => 1);
 SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE subject = 'q' $$, '0');
 SELECT alkstore.set_limit(queue => 'q');
@@ -200,6 +200,79 @@ SELECT pg_temp.advance(240);
 SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 2, busy => 1);
 SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE remedy LIKE '%a worker is idle%' $$, '0');
 SELECT pg_temp.verdict('[doctor] a worker with a busy handler or a claim in any queue is not idle');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue(queue => 'r', payload => '1', visibility_timeout_s => 90000);
+SELECT alkstore.claim(queue => 'r', worker_id => 'w', n => 1);
+SELECT pg_temp.advance(500);
+SELECT alkstore.set_limit(queue => 'q/tenant=a', concurrency => 1);
+SELECT alkstore.enqueue(queue => 'q/tenant=b', payload => '1', visibility_timeout_s => 90000);
+SELECT alkstore.claim(queue => 'q/tenant=b', worker_id => 'w', n => 1);
+SELECT pg_temp.advance(100);
+SELECT alkstore.enqueue(queue => 'q/tenant=a', payload => '1', visibility_timeout_s => 90000);
+SELECT alkstore.enqueue(queue => 'q/tenant=a', payload => '1', visibility_timeout_s => 90000);
+SELECT alkstore.claim(queue => 'q/tenant=a', worker_id => 'w', n => 1);
+SELECT pg_temp.advance(119);
+SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 4, busy => 3);
+SELECT pg_temp.expect($$ SELECT finding, detail FROM alkstore.doctor WHERE subject = 'q' $$,
+  'held by limit|119 seconds held by its limit of 1 at once: 1 job is ready to run (tenant a)');
+SELECT pg_temp.advance(1);
+SELECT pg_temp.expect($$ SELECT finding, detail FROM alkstore.doctor WHERE subject = 'q' $$,
+  'held by limit|2 minutes held by its limit of 1 at once: 1 job is ready to run; job 3 has run the longest, for 2 minutes (tenant a)');
+SELECT alkstore.set_limit(queue => 'q/tenant=a', rate => 1, per_s => 3600);
+SELECT alkstore.claim(queue => 'q/tenant=a', worker_id => 'w', n => 1);
+SELECT alkstore.enqueue(queue => 'q/tenant=a', payload => '1', visibility_timeout_s => 90000);
+SELECT pg_temp.advance(61);
+SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 8, busy => 4);
+SELECT pg_temp.expect($$ SELECT finding, detail FROM alkstore.doctor WHERE subject = 'q' $$,
+  'held by limit|61 seconds held by its limit of 1 per hour: 1 job is ready to run (tenant a)');
+SELECT pg_temp.verdict('[doctor] held by limit: a job that has kept a slot for two minutes is named');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_limit(queue => 'q', concurrency => 4);
+SELECT alkstore.set_limit(queue => 'q/tenant=', concurrency => 1);
+SELECT alkstore.enqueue(queue => 'q/tenant=a', payload => '1', visibility_timeout_s => 90000);
+SELECT alkstore.enqueue(queue => 'q/tenant=a', payload => '1', visibility_timeout_s => 90000);
+SELECT alkstore.claim(queue => 'q/tenant=a', worker_id => 'w', n => 1);
+SELECT pg_temp.advance(61);
+SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 8, busy => 1);
+SELECT pg_temp.expect($$ SELECT finding, detail FROM alkstore.doctor WHERE subject = 'q' $$,
+  'held by limit|61 seconds held by its limit of 1 at once: 1 job is ready to run (tenant a)');
+SELECT alkstore.enqueue(queue => 'q/tenant=b', payload => '1', visibility_timeout_s => 90000);
+SELECT pg_temp.expect($$ SELECT finding, detail FROM alkstore.doctor WHERE subject = 'q' $$,
+  'held by limit|61 seconds held by its limit of 4 at once: 2 jobs are ready to run');
+SELECT alkstore.pause(queue => 'q/tenant=b');
+SELECT pg_temp.expect($$ SELECT finding, detail FROM alkstore.doctor WHERE subject = 'q' $$,
+  'held by limit|61 seconds held by its limit of 1 at once: 1 job is ready to run (tenant a)');
+SELECT pg_temp.verdict('[doctor] held by limit: the queue''s limit does not hold tenants that have all reached their own');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue(queue => 'q/tenant=a', payload => '1', visibility_timeout_s => 90000);
+SELECT alkstore.enqueue(queue => 'q/tenant=a', payload => '1', visibility_timeout_s => 90000);
+SELECT pg_temp.advance(301);
+SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 1, busy => 0);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE finding = 'falls behind' AND remedy LIKE '%tenants=True%' $$, '1');
+SELECT alkstore.claim(queue => 'q/tenant=a', worker_id => 'w', n => 1);
+SELECT pg_temp.advance(1344);
+SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 1, busy => 1);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE finding = 'falls behind' AND remedy LIKE '%tenants=True%' $$, '0');
+SELECT pg_temp.expect($$ SELECT finding, detail FROM alkstore.doctor WHERE subject = 'q' $$,
+  'falls behind|27 minutes behind: 1 job is ready to run; all handlers (--concurrency) are busy, and job 1 has run the longest, for 22 minutes');
+SELECT pg_temp.verdict('[doctor] falls behind: the remedy explains how to serve tenants only while none of their jobs runs');
+
+SELECT pg_temp.fresh();
+SELECT pg_temp.set_now(date_trunc('second', pg_postmaster_start_time()) - interval '61 seconds');
+SELECT alkstore.enqueue(queue => 'q', payload => '1', visibility_timeout_s => 90000);
+SELECT alkstore.enqueue(queue => 'r', payload => '1');
+SELECT alkstore.claim(queue => 'q', worker_id => 'w');
+SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 2, busy => 1);
+SELECT pg_temp.advance(61);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE subject IN ('r', 'w') $$, '0');
+SELECT pg_temp.advance(45);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE subject IN ('r', 'w') $$, '0');
+SELECT pg_temp.advance(1);
+SELECT pg_temp.expect($$ SELECT finding FROM alkstore.doctor WHERE subject IN ('r', 'w') $$, 'no worker', 'silent worker');
+SELECT pg_temp.verdict('[doctor] workers have 45 seconds to check in after the server has started');
 
 SELECT * FROM finish();
 ROLLBACK;
