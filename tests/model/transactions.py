@@ -156,8 +156,9 @@ class Program:
         try:
             found = set(await _result(enqueued(self._any_store(place), self.name)))
         except TransactionAborted:
-            assert scope and scope.is_undone(), "a read was refused outside the failed block"
-            raise
+            if scope and scope.is_undone():  # the task is inside a block that cannot go on
+                raise
+            raise AssertionError("a read was refused") from None
         assert not found & undone
         assert found >= visible or (scope and scope.is_undone()), f"{visible - found} are missing"
 
@@ -227,7 +228,7 @@ class Program:
         self._check_locks(place)
 
     def _check_locks(self, place: Place) -> None:
-        """A lock lasts until its transaction ends, or the block in which it was taken rolls back."""
+        """A lock lasts until its transaction ends, or the block that has taken it rolls back."""
         if not place.is_alone or (self._rival._calls.SINGLE_WRITER and place.scope()):
             return  # the state may change, or the rival would wait for the write lock
         for name, scopes in self._locks.items():
