@@ -12,7 +12,6 @@ from contextvars import Context
 import psycopg
 import pytest
 
-import alkstore
 from alkstore import AlkstoreError, Busy, InvalidOption, TransactionAborted
 from alkstore._engines import blocks
 from alkstore.tasks import App
@@ -338,13 +337,13 @@ def test_a_block_can_end_in_another_thread_while_its_own_is_lent_out(store):
 
 
 @on_sqlite
-def test_a_call_does_not_wait_for_a_block_that_needs_its_event_loop(sqlite_path):
-    async def enqueue(store):
+def test_a_call_does_not_wait_for_a_block_that_needs_its_event_loop(store):
+    async def enqueue():
         with pytest.raises(AlkstoreError, match="already has a transaction open"):
             store.queue("q").enqueue(1)
 
     async def main():
-        with alkstore.open(sqlite_path) as store, store.transaction():
-            await asyncio.create_task(enqueue(store), context=Context())
+        with store.transaction():
+            await asyncio.create_task(enqueue(), context=Context())
 
     asyncio.run(main())

@@ -6,19 +6,22 @@ import signal
 import subprocess
 import sys
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from pathlib import Path
 from types import ModuleType
+from typing import Annotated
 from urllib.parse import urlsplit
 
 import psycopg
 import pytest
+from fastapi import Depends, HTTPException
 from fastapi.testclient import TestClient
 from sqlalchemy import Engine, create_engine, text
 from sqlalchemy.exc import IntegrityError
 
 import alkstore
-from alkstore.testing import adrain, enqueued
+from alkstore.testing import adrain, enqueued, use_database
 from tests.harness import pgbouncer
 from tests.python.documents.guides import granted, read
 from tests.python.helpers.manual import blocks, run_python
@@ -86,6 +89,36 @@ def test_a_worker_process_runs_the_job_of_a_request(
     command = [sys.executable, "-m", "alkstore", "worker", "shop:tasks", "--burst"]
     subprocess.run(command, cwd=tmp_path, check=True)
     assert (orders(database), enqueued(shop.confirm)) == ([(7, "confirmed")], [])
+
+
+def test_an_endpoint_uses_the_async_store_of_the_current_database(
+    shop: ModuleType, tmp_path: Path
+) -> None:
+    with TestClient(shop.api) as client:
+        client.post("/imports", json=[1, 2]).raise_for_status()
+        with use_database(shop.tasks, tmp_path / "other.db"):
+            client.post("/imports", json=[3]).raise_for_status()
+            assert enqueued(shop.confirm) == [{"id": 3}]
+    assert enqueued(shop.confirm) == [{"id": 1}, {"id": 2}]
+
+
+def test_a_sync_dependency_yields_a_transaction(shop: ModuleType) -> None:
+    def transaction() -> Iterator[alkstore.Transaction]:
+        with shop.tasks.store.transaction() as tx:
+            yield tx
+
+    @shop.api.post("/confirm/{id}")
+    def confirm(
+        id: int, tx: Annotated[alkstore.Transaction, Depends(transaction, scope="function")]
+    ) -> None:
+        shop.confirm.using(tx=tx).enqueue(id)
+        if id % 2:
+            raise HTTPException(409)
+
+    with TestClient(shop.api) as client, ThreadPoolExecutor(4) as threads:
+        responses = threads.map(client.post, [f"/confirm/{id}" for id in range(20)])
+        assert [each.status_code for each in responses] == [200, 409] * 10
+    assert sorted(call["id"] for call in enqueued(shop.confirm)) == [*range(0, 20, 2)]
 
 
 def test_a_job_that_is_enqueued_after_the_last_commit_is_discarded(shop: ModuleType) -> None:
