@@ -153,6 +153,30 @@ def test_inline_tasks_follow_nested_blocks(app, async_store, inline, is_async, c
     assert [each.message for each in caplog.records if each.levelno >= logging.WARNING] == []
 
 
+def test_an_inline_task_stays_out_of_another_tasks_savepoint(app, async_store):
+    app.inline, given = True, []
+
+    @app.task
+    async def work():
+        await asyncio.sleep(0.01)
+        await given[0].execute("SELECT 1")
+        await (await app.async_store()).queue("q").enqueue("kept")
+
+    async def roll_back():
+        with suppress(KeyError):
+            async with async_store.transaction():
+                await asyncio.sleep(0.1)  # the inline task would end meanwhile
+                raise KeyError
+
+    async def main():
+        async with async_store.transaction() as tx:
+            given.append(tx)
+            await asyncio.gather(work.aenqueue(), roll_back())
+
+    asyncio.run(main())
+    assert (enqueued(app.store, "q"), enqueued(work)) == (["kept"], [])
+
+
 def test_the_tasks_of_a_block_take_turns_with_their_nested_blocks(async_store):
     queue = async_store.queue("q")
 
