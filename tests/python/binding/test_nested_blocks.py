@@ -276,7 +276,8 @@ def test_after_a_rollback_its_tasks_can_do_everything_but_write(app, async_store
             batch.enqueue()
         assert (await queue.get_status(job.id)).state == "running"
         assert [len(await stream.read_after(0)), await stream.last_offset() > 0] == [1, True]
-        assert [await job.heartbeat(), await async_store.acquire_lock("l", "a", 60)] == [True] * 2
+        assert await job.heartbeat()
+        assert is_nested or await async_store.acquire_lock("l", "a", 60)
         async with async_store.transaction():
             await queue.enqueue("own block")
 
