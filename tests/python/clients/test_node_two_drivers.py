@@ -13,6 +13,7 @@ pytestmark = on_sqlite
 # The tests' own process must not have the file open, because that keeps the WAL from being deleted.
 SET_UP = """
 import { execFileSync } from "node:child_process";
+import { openSync, rmSync, statSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
 import { install } from "alkstore";
 const other = () => new DatabaseSync(target);
@@ -62,22 +63,23 @@ def test_a_second_driver_is_refused_and_later_commits_survive(driver, run, node_
 def test_a_worker_does_not_write_beside_a_transaction_of_an_orm_that_connects_late(run):
     code = """
         const setUp = connect();
-        for (const n of [1, 2]) enqueue(setUp, "webhooks", n);
+        enqueue(setUp, "webhooks", 1);
         setUp.close();
-        let app;
-        const handle = (job) => {
-          if (job.data === 1) app = connect().exec("BEGIN; INSERT INTO account VALUES (0)");
-        };
-        await assert.rejects(runJobs(other, 2, handle), REFUSAL);
+        const walSize = () => statSync(`${target}-wal`).size;
+        let app, size;
+        function handle() {
+          app = connect().exec("BEGIN; INSERT INTO account VALUES (0)");
+          size = walSize();
+        }
+        await assert.rejects(runJobs(other, 1, handle), REFUSAL);
+        assert.equal(walSize(), size);
         app.exec("COMMIT");
-        assert.equal(app.prepare("SELECT * FROM alkstore_jobs").all().length, 2);
         commitAndCount(app);"""
     assert run(code) == "101\n"
 
 
 def test_a_server_with_many_descriptors_finds_the_driver_too(run):
     code = """
-        import { openSync } from "node:fs";
         for (let n = 0; n < 500; n++) openSync(process.execPath);
         let app;
         const onReady = () => (app = connect()).exec("SELECT * FROM account");
@@ -111,7 +113,6 @@ def test_a_worker_stops_if_another_driver_has_deleted_its_wal(run):
 
 def test_other_files_many_connections_and_a_deleted_database_are_allowed(run):
     code = """
-        import { rmSync } from "node:fs";
         const cache = new DatabaseSync(`${target}.cache`);
         cache.exec("PRAGMA journal_mode = WAL; CREATE TABLE page (n)");
         const connections = [connect(), connect(), connect()];
