@@ -56,20 +56,18 @@ def test_async_locks_share_the_thread(installed_target, renewers):
 
 
 def test_the_locks_of_a_transaction_share_one_connection_for_their_renewals(pg_url):
-    sessions = "SELECT FROM pg_stat_activity WHERE datname = current_database()"
+    sessions = """
+        SELECT FROM pg_stat_activity
+        WHERE datname = current_database() AND backend_type = 'client backend'"""
     with alkstore.open(pg_url) as store, psycopg.connect(pg_url, autocommit=True) as other:
         with store.transaction():
-            held = [store.lock(f"l{n}", 600) for n in range(20)]
-            for n, block in enumerate(held):
-                with block as held[n]:
-                    pass
+            held = []
+            for n in range(20):
+                with store.lock(f"l{n}", 600) as lock:
+                    held.append(lock)
             wait_for_renewals(*held)
-            with other.transaction():
-                other.execute("LOCK alkstore._lock")
-                until(lambda: other.execute("SELECT FROM pg_locks WHERE NOT granted").rowcount)
-                # This connection, the block's, one for single calls, and one for the renewals.
-                assert other.execute(sessions).rowcount == 4
-            wait_for_renewals(*held)
+            # This connection, the block's, one for single calls, and one for the renewals.
+            until(lambda: other.execute(sessions).rowcount == 4)
         until(lambda: other.execute(sessions).rowcount == 3)
 
 

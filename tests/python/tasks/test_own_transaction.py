@@ -410,6 +410,11 @@ def working(url, statements):
             tx.cancel_safe()
 
 
+def is_blocked(connection, watcher):
+    [(pids,)] = watcher.execute("SELECT pg_blocking_pids(%s)", [connection.info.backend_pid])
+    return bool(pids)
+
+
 def assert_keeps_waiting(call, checks, obstacle):
     with ThreadPoolExecutor() as threads, obstacle:
         checks.clear()
@@ -435,14 +440,13 @@ def test_only_an_idle_transaction_ends_the_wait(request, url, workers_job, check
 def test_a_call_is_not_cancelled_for_the_blocker_of_another_job(store, url, workers_job, checks):
     store.queue("q").enqueue(2)
     other = workers_job._store.queue("q").claim_one("w")
-    waiting = "SELECT FROM pg_locks WHERE NOT granted"
     with ThreadPoolExecutor() as threads, connect(url) as idle:
         idle.execute("SELECT alkstore.heartbeat('q', %s, 1)", [other.id])
         # A hidden session counts as active only while it waits for a lock.
         with connect(url) as holder, working(url, "SELECT pg_advisory_xact_lock(1)"):
             holder.execute("SELECT alkstore.heartbeat('q', %s, 1)", [workers_job.id])
             held = threads.submit(holder.execute, "SELECT pg_advisory_xact_lock(1)")
-            until(lambda: idle.execute(waiting).rowcount)
+            until(lambda: is_blocked(holder, idle))
             reply = threads.submit(workers_job.heartbeat)
             while len(checks) < 8:
                 with pytest.raises(Busy, match="as tx="):
@@ -458,7 +462,7 @@ def test_an_idle_transaction_is_found_behind_a_waiting_upgrade(url, job):
     with ThreadPoolExecutor() as threads, connect(url) as upgrade, connect(url) as tx:
         tx.execute(LOCK)
         locked = threads.submit(upgrade.execute, "LOCK alkstore._job")
-        until(lambda: tx.execute("SELECT FROM pg_locks WHERE NOT granted").rowcount)
+        until(lambda: is_blocked(upgrade, tx))
         with pytest.raises(Busy, match=f"process {tx.info.backend_pid}"):
             job.ack()
         tx.rollback()
