@@ -1,5 +1,6 @@
 """The examples of docs/guides/locks.md do what the page says."""
 
+import asyncio
 from pathlib import Path
 
 import pytest
@@ -32,6 +33,20 @@ def test_the_task_snoozes_while_the_lock_is_held(store: Store, target: str) -> N
                 page.rebuild()
         page.rebuild()
     assert store.acquire_lock("nightly", "a test", 60)
+
+
+def test_the_async_task_waits_without_blocking_the_owner(store: Store, target: str) -> None:
+    async def main() -> None:
+        awaited = await page.app.async_store()
+        async with awaited.lock("account 7", ttl_s=60):
+            waiting = asyncio.create_task(page.refresh(7))
+            await page.refresh(8)
+            assert not waiting.done()
+        await waiting
+
+    with loaded(PAGE, target) as page:
+        asyncio.run(main())
+    assert store.acquire_lock("account 7", "a test", 60)
 
 
 def test_the_alert_of_a_failed_import_outlasts_the_rollback(sqlite_path: Path) -> None:
