@@ -121,6 +121,8 @@ async def end(ending):
         if step in errors:
             if steps[0] == "return":
                 return errors[step]
+            if steps[0] == "group":
+                raise ExceptionGroup("tasks", [errors[step]])
             raise errors[step]
         match step:
             case "ack":

@@ -117,7 +117,7 @@ def middleware():
 
 def own_executor():
     def end_when_overdue(record):
-        if "the job keeps its claim" in record.getMessage():
+        if "its serial_key is blocked" in record.getMessage():
             may_end.set()
         return True
 

@@ -20,7 +20,7 @@ from alkstore.tasks import current_job
         (alkstore.Busy("locked"), 3),
         (alkstore.Unavailable("restarting"), 3),
         (alkstore.InvalidOption("priority"), 1),
-        (ExceptionGroup("", [alkstore.Retry()]), 3),
+        (ExceptionGroup("", [KeyError(), alkstore.Retry()]), 3),
         (ExceptionGroup("", [KeyError(), ExceptionGroup("", [alkstore.Snooze(1)])]), 3),
         (ExceptionGroup("", [KeyError(), ConnectionError()]), 3),
         (ExceptionGroup("", [KeyError()]), 1),
