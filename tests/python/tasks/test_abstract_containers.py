@@ -11,7 +11,7 @@ from typing import Annotated, Any, NamedTuple, NotRequired, TypedDict
 from zoneinfo import ZoneInfo
 
 import pytest
-from pydantic import BaseModel, Field, RootModel
+from pydantic import BaseModel, BeforeValidator, Field, RootModel
 
 from alkstore import InvalidPayload
 from alkstore.tasks.arguments import Parameters
@@ -122,6 +122,7 @@ def test_an_immutable_default_stays_unset_and_can_be_removed_by_a_later_version(
         (Mixed, Mixed(anything=(1,)), r"value\.anything has the type tuple"),
         (Sequence[Any], ((1,),), r"value\[0\] has the type tuple"),
         (Sequence[int], ("1",), "valid integer"),
+        (Sequence[Annotated[list[int], BeforeValidator(list)]], (iter([1]),), "type tuple"),
         (Sequence[str], "ab", "sequence_str"),
     ],
     ids=lambda each: type(each).__name__,

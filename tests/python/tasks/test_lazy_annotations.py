@@ -44,6 +44,7 @@ DECLARATIONS = {
     "static": f"class Shop:\n @declare\n {SHIP}ship = Shop.ship",
     "periodic": f"@app.task(schedule='@every 1h')\ndef ship(order: Order | None = None){BODY}",
     "hook": f"@declare\n{SHIP}@app.on_dead\ndef report(dead: Order): ...",
+    "lifespan": f"@declare\n{SHIP}@app.lifespan\ndef lifespan(app: Order): yield",
     "result": f"@app.task(keep_result=True)\ndef ship(order: Order) -> Order | None{BODY}",
     "not installed": f"@declare\ndef ship(order: Order) -> lazy_missing.Frame{BODY}",
 }
