@@ -41,8 +41,12 @@ class Limit:
         elif self.rate and old.rate:
             self.next_start, self.used_up_until = Fraction(now + 1), now
 
-    def allowance(self, n: int, now: int, valid_claims: int) -> int:
+    def allowance(self, n: int, capacity: int, now: int, valid_claims: int) -> int:
         """Return how many of `n` jobs a claim may take."""
+        spare = 0  # the slots that a prefetch may take
+        if self.concurrency and not self.rate:
+            spare = self.concurrency - self.concurrency // 2 - valid_claims
+        n = min(n, max(capacity, spare))
         if self.concurrency:
             n = min(n, self.concurrency - valid_claims)
         if self.rate and self.per_s:

@@ -464,7 +464,6 @@ class Model(Streams):
         request: int | None,
         *,
         prefetch_keys: bool = False,
-        prefetch_slots: bool = False,
         observed: tuple[list[int], str | None] | None = None,
     ) -> tuple[list[Job], str | None]:
         """Return the claimed jobs and stopped_by.
@@ -478,15 +477,13 @@ class Model(Streams):
             return [], "duplicate"
         if n <= 0 or self.is_paused(queue):
             return [], None
-        room = n if prefetch_slots else capacity  # for limited jobs
-        if self.shared_limit(queue) and not (room and self.allowances(queue, n)["shared_limit"]):
-            return [], "shared_limit" if room else "capacity"
-        allowed = n
+        if self.shared_limit(queue) and not self.allowances(queue, n, capacity)["shared_limit"]:
+            return [], "shared_limit" if capacity else "capacity"
         self.inherit_limit(queue)
         if self.must_inherit(queue):  # It has no backlog.
             return [], None
-        if allowances := self.allowances(queue, n):
-            allowed = min(room, *allowances.values())
+        allowances = self.allowances(queue, n, capacity)
+        allowed = min(allowances.values(), default=n)
         ready = self.claimable(queue) if allowed else []
 
         def misfit(job: Job, position: int) -> str | None:
@@ -511,8 +508,10 @@ class Model(Streams):
             if job.suspected_poison(self.now):
                 break
         if len(taken) == allowed < n:
-            bounds = {"capacity": room} | allowances
-            stopped_by = next(reason for reason, bound in bounds.items() if bound == allowed)
+            stopped_by = next(reason for reason, bound in allowances.items() if bound == allowed)
+            has_rate = any(limit.rate for limit in self.charged_limits(queue))
+            if allowed == capacity and (has_rate or not taken):
+                stopped_by = "capacity"
         self.lease(taken, worker_id)
         if taken and request is not None:
             last_lease_end = self.now + max(job.visibility_timeout_s for job in taken)
@@ -916,9 +915,10 @@ class Model(Streams):
             limits["limit"] = limit, self.lease_ends(queue)
         return limits
 
-    def allowances(self, queue: str, n: int) -> dict[str, int]:
+    def allowances(self, queue: str, n: int, capacity: int | None = None) -> dict[str, int]:
+        capacity = n if capacity is None else capacity
         return {
-            reason: max(0, limit.allowance(n, self.now, len(ends)))
+            reason: max(0, limit.allowance(n, capacity, self.now, len(ends)))
             for reason, (limit, ends) in self.limits_in_force(queue).items()
         }
 

@@ -70,7 +70,6 @@ class TenantSteps(ClaimSteps, LimitSteps):
                 *(name, "w1", 1, max(0, (n if capacity is None else capacity) - taken)),
                 *(idle is not False and not taken, None, None),
                 prefetch_keys=bool(keys),
-                prefetch_slots=not any(limit.rate for limit in model.charged_limits(name)),
             )
 
         assert len(rows) <= n, seen

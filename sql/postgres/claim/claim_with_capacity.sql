@@ -34,8 +34,9 @@ the worker could not start in time. The call never waits for another claim on a 
 This call is specialized. Most workers use `claim_next`, which also serves tenants.
 
 - `queue`, `worker_id`, `n`: the same as in `claim`.
-- `capacity`: how many jobs the worker can start now. Jobs that have a `serial_key` or one attempt left, or whose queue
-  has a limit, are claimed only among the first `capacity` jobs. Default: `n`.
+- `capacity`: how many jobs the worker can start now. Jobs that have a `serial_key`, one attempt left or a rate limit
+  are claimed only among the first `capacity` jobs. Further jobs under a concurrency limit are claimed only while half
+  of its slots stay free. Default: `n`.
 - `idle`: whether the worker has no other jobs. Only then does it get a job that must run `alone`. Default: true.
 - `instance`, `request`: an optional name for this call, which `find_claims` takes if the reply is lost. `instance` is
   a random text that no other worker uses, and `request` a number that grows with each call.

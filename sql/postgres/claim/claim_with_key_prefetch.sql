@@ -38,8 +38,7 @@ at most one job for each key. If the worker crashes, all those keys are blocked 
 This call is specialized. Most workers use `claim_next`, which has the option `prefetch_keys`.
 
 - `queue`, `worker_id`, `n`, `idle`, `instance`, `request`: the same as in `claim_with_capacity`.
-- `capacity`: how many jobs the worker can start now. Jobs that have one attempt left, or whose queue has a limit, are
-  claimed only among the first `capacity` jobs. Default: `n`.
+- `capacity`: how many jobs the worker can start now. It still bounds jobs with one attempt left or a limit. Default: `n`.
 
 Returns `claim_result` rows, as `claim_with_capacity` does.
 

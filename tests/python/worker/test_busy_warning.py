@@ -75,6 +75,19 @@ def test_jobs_that_another_handler_could_not_start_cause_no_warning(store, busy_
         assert warnings_after(60) == []
 
 
+def test_jobs_that_wait_only_for_a_serial_key_cause_no_warning(store, busy_worker):
+    with busy_worker() as warnings_after:
+        queue = store.queue("q")
+        for each in queue, queue.tenant("a"):
+            each.enqueue(2, serial_key="k")
+            each.claim_one("another")
+            each.enqueue(3, serial_key="k")
+        assert warnings_after(60) == []
+        queue.tenant("a").enqueue(4, serial_key="free")
+        [warning] = warnings_after(330)
+        assert warning.startswith("queue 'q/tenant=a': jobs are waiting")
+
+
 def test_a_backlog_that_drains_quickly_causes_no_warning(store, busy_worker):
     with busy_worker() as warnings_after:
         warnings_after(60)

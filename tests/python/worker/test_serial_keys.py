@@ -72,11 +72,11 @@ def test_prefetched_keys_are_released_at_shutdown(store, gate, always_prefetch, 
     assert record(queue, blocked).attempts == 0
 
 
-@pytest.mark.parametrize("reason", ["default", "one attempt", "limit"])
+@pytest.mark.parametrize("reason", ["default", "one attempt", "rate"])
 def test_keys_that_must_not_wait_are_not_prefetched(store, gate, always_prefetch, reason):
     queue = store.queue("q", max_attempts=1 if reason == "one attempt" else 3)
-    if reason == "limit":
-        queue.set_limit(concurrency=5)
+    if reason == "rate":
+        queue.set_limit(rate=5)
     _, second = [queue.enqueue(1, serial_key=key) for key in "ab"]
     with running(store, {"q": gate}, **({} if reason == "default" else {"prefetch_keys": True})):
         until(lambda: gate.begun)

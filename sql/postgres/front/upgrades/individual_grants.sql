@@ -64,7 +64,8 @@ BEGIN
       ('ack_jobs', '{ack, ack_batch, settle_batch}', 'ack_jobs'),
       ('_jobs_by_retry', '{queue_stats}', '_jobs_by_retry'),
       ('get_idempotency_key', '{enqueue_once}', 'get_idempotency_key'),
-      ('_jobs_by_stand_in', '{jobs}', '_jobs_by_stand_in')
+      ('_jobs_by_stand_in', '{jobs}', '_jobs_by_stand_in'),
+      ('_held_by_keys', '{claim}', '_held_by_keys')
       -- End of generated lines
     ) n (name, held, added) ON had.names && n.held::text[]
     JOIN (

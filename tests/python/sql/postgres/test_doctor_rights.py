@@ -138,8 +138,8 @@ def test_manual_grants_are_reported_only_if_they_are_unusable(
         clerk.execute("SELECT * FROM alkstore.queue_stats")
     remedy = "SELECT alkstore.grant_viewer('clerk');"
     lacks = (
-        "_doctor_jobs, _held_queues, _jobs_by_claim, _jobs_by_death, _jobs_by_due, _jobs_by_error, "
-        "_jobs_by_expiry, _jobs_by_id, _jobs_by_notice, "
+        "_doctor_jobs, _held_by_keys, _held_queues, _jobs_by_claim, _jobs_by_death, _jobs_by_due, "
+        "_jobs_by_error, _jobs_by_expiry, _jobs_by_id, _jobs_by_notice, "
         "_jobs_by_queue_death, _jobs_by_retry, _jobs_by_serial_key, _jobs_by_stand_in, _now, "
         "_postponed_parents, _rights, _summarize_durations, _task_name, activity, "
         "backlog_history, batches, child_jobs, consumers, dead_job_details, dead_jobs, "

@@ -161,7 +161,7 @@ SELECT pg_temp.expect($$ SELECT job_id, state FROM alkstore.jobs ORDER BY job_id
 SELECT pg_temp.verdict('[claim-capacity] a claim without capacity still dead-letters exhausted jobs');
 
 SELECT pg_temp.fresh();
-SELECT alkstore.set_limit('q', concurrency => 9);
+SELECT alkstore.set_limit('q', concurrency => 9, rate => 9);
 SELECT alkstore.enqueue('q', '1') FROM generate_series(1, 3);
 SELECT pg_temp.expect($$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9, capacity => 0) $$, 'NULL|capacity');
 SELECT pg_temp.expect(
@@ -169,17 +169,17 @@ SELECT pg_temp.expect(
   '1|NULL', '2|NULL', 'NULL|capacity');
 SELECT pg_temp.expect($$ SELECT slots_in_use FROM alkstore.limit_usage $$, '2');
 SELECT pg_temp.expect($$ SELECT job_id, limited FROM alkstore.claim_with_capacity('q', 'w', 1) $$, '3|true');
-SELECT pg_temp.verdict('[claim-capacity] no job of a limited queue is claimed beyond the capacity');
+SELECT pg_temp.verdict('[claim-capacity] no job is claimed beyond the capacity if a rate applies');
 
 SELECT pg_temp.fresh();
-SELECT alkstore.set_limit('q', concurrency => 9);
+SELECT alkstore.set_limit('q', rate => 9);
 SELECT alkstore.enqueue('q', '1') FROM generate_series(1, 2);
 SELECT pg_temp.expect(
   $$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9, capacity => 2) $$,
   '1|NULL', '2|NULL', 'NULL|capacity');
 SELECT pg_temp.expect($$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9, capacity => 0) $$, 'NULL|capacity');
 SELECT pg_temp.expect($$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9, capacity => 1) $$);
-SELECT pg_temp.verdict('[claim-capacity] a limited queue reports capacity even if it has no further job');
+SELECT pg_temp.verdict('[claim-capacity] a queue with a rate reports capacity even if it has no further job');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.set_limit('q', concurrency => 2);

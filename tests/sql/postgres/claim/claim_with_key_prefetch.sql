@@ -6,12 +6,12 @@ SELECT plan(4);
 \ir ../_steps.sql
 
 SELECT pg_temp.fresh();
-SELECT alkstore.set_limit('q', concurrency => 5);
+SELECT alkstore.set_limit('q', rate => 5);
 SELECT alkstore.enqueue('q', '1', serial_key => 'a', max_attempts => 3);
 SELECT alkstore.enqueue('q', '1', serial_key => 'b', max_attempts => 3);
 SELECT pg_temp.expect(
   $$ SELECT job_id, stopped_by FROM alkstore.claim_with_key_prefetch('q', 'w', 9, 1) $$, '1|NULL', 'NULL|capacity');
-SELECT pg_temp.verdict('[claim-key-prefetch] the jobs of a limited queue must fit the capacity');
+SELECT pg_temp.verdict('[claim-key-prefetch] the jobs of a queue with a rate must fit the capacity');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', serial_key => 'a', max_attempts => 3);
