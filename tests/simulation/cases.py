@@ -53,6 +53,66 @@ def limited_jobs_behind_a_slow_one_are_released_once(engine, simulate):
     assert max(checks.releases.values()) == 1
 
 
+@case
+def short_jobs_are_prefetched_into_half_of_a_limit(engine, simulate):
+    def produce(tenants, limit, simulation, queue):
+        queue.set_limit(**limit)
+        for target in [*map(queue.tenant, tenants)] or [queue]:
+            simulation.enqueue(target, [payload(0.0003)] * (300 // (len(tenants) or 1)))
+
+    for feature, tenants, limit in (
+        ("limit", "", {"concurrency": 10}),
+        ("shared limit", "abc", {"concurrency": 10}),
+        ("tenant limit", "abcde", {"concurrency": 2, "per_tenant": True}),
+    ):
+        jobs = producing(partial(produce, tenants, limit))
+        checks = simulate(one_queue(engine, features=[feature]), jobs).checks
+        assert checks.most_held == 5, f"{feature}: {checks.most_held} jobs at once"
+        assert len(checks.claim_sizes) < 68, f"{feature}: {len(checks.claim_sizes)} claims"
+
+
+@case
+def workers_fill_a_limit_and_never_exceed_it(engine, simulate):
+    def produce(simulation, queue):
+        queue.set_limit(concurrency=10)
+        simulation.enqueue(queue, [SHORT] * 200 + [payload(0.2)] * 20 + [SHORT] * 50)
+
+    scenario = one_queue(engine, *[WorkerPlan(["q"], concurrency=4)] * 3, features=["limit"])
+    assert simulate(scenario, producing(produce)).checks.most_held == 10
+
+
+@case
+def a_long_job_keeps_no_slot_from_an_idle_worker(engine, simulate):
+    """Only the first worker is free for it. Its claim ends with jobs that have no limit."""
+
+    def produce(simulation, queue):
+        queue.set_limit(concurrency=10)
+        simulation.enqueue(simulation.store.queue("r"), [SHORT] * 600)
+        simulation.loop.sleep(0.1)
+        simulation.enqueue(queue, [payload(0.1)] + [SHORT] * 5 + [LONG] + [SHORT] * 14)
+
+    plans = [WorkerPlan(["q", "r"]), WorkerPlan(["q"])]
+    scenario = Scenario(engine, {"q": ["limit"], "r": []}, plans, ["backlog"])
+    checks = simulate(scenario, producing(produce)).checks
+    long_job, *later = (checks.jobs[job_id].runs[0] for job_id in range(607, 622))
+    waited_s = max(run.started_at for run in later) - long_job.started_at
+    assert waited_s < 0.3, f"a job waited {waited_s:.2f} s"
+
+
+@case
+def a_worker_that_has_caught_up_sends_its_last_outcome_first(engine, simulate):
+    def produce(simulation, queue):
+        for _ in range(5):
+            simulation.loop.sleep(0.3)
+            simulation.enqueue(queue, [payload(0.02)])
+
+    for concurrency in 1, 2:
+        scenario = one_queue(engine, WorkerPlan(["q"], concurrency=concurrency))
+        checks = simulate(scenario, producing(produce)).checks
+        delays_s = [checks.settled_at[run.job_id] - run.started_at - 0.02 for run in checks.runs]
+        assert max(delays_s) < scenario.round_trip_s, f"acks took {delays_s}"
+
+
 @postgres_case
 def the_jobs_of_a_cooldown_are_claimed_together(engine, simulate):
     def produce(simulation, queue):

@@ -53,7 +53,8 @@ class Checks:
     def __init__(self, simulation):
         self.jobs, self.runs, self.claim_sizes = {}, [], []
         self.releases, self.killed = Counter(), set()
-        self.calls = self.rounds = 0
+        self.calls = self.rounds = self.most_held = 0
+        self.settled_at, self._held = {}, set()
         self.expected_warnings = [*EXPECTED_WARNINGS]
         self.failures = {}  # the latest of each kind
         self._simulation, self._loop = simulation, simulation.loop
@@ -68,12 +69,16 @@ class Checks:
             for job_id, attempt, call, *_ in settlements:
                 if call != "heartbeat" and (job_id, attempt) not in result.unsettled:
                     self._prefetched[self.jobs[job_id].queue].pop(job_id, None)
+                    self._held.discard(job_id)
+                    self.settled_at[job_id] = self._loop.now
                     if call == "release":
                         self.releases[job_id] += 1
                         self._released_by[job_id] = consumer
         for job_id in (row[JOB_ID] for row in result.rows):
             self.jobs[job_id].claimed_by.append(consumer)
             self._released_by.pop(job_id, None)
+            self._held.add(job_id)
+            self.most_held = max(self.most_held, len(self._held))
             # A consume() loop keeps its batch, however long a job takes.
             if isinstance(consumer, WorkerProcess) and not consumer.loses_reply:
                 self._prefetched[self.jobs[job_id].queue][job_id] = consumer
