@@ -71,6 +71,22 @@ def test_the_locks_of_a_transaction_share_one_connection_for_their_renewals(pg_u
         until(lambda: other.execute(sessions).rowcount == 3)
 
 
+def test_the_async_locks_of_a_transaction_keep_no_thread_each(pg_url):
+    async def main():
+        async with (
+            alkstore.open_async(pg_url, pool_size=1) as store,
+            store.transaction(),
+            AsyncExitStack() as stack,
+        ):
+            await stack.enter_async_context(store.lock("first", 60))
+            before = set(threading.enumerate())
+            for n in range(10):
+                await stack.enter_async_context(store.lock(f"l{n}", 60))
+            assert set(threading.enumerate()) <= before
+
+    asyncio.run(main())
+
+
 @on_sqlite
 def test_a_lost_lock_does_not_stop_the_renewals_of_the_others(store):
     with store.lock("kept", 600) as kept, suppress(LockLost), store.lock("lost", 600) as lost:

@@ -1,11 +1,13 @@
 """The connection pool: lost connections, unreachable servers, exhaustion and session names."""
 
+import asyncio
 import socket
 import threading
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from contextvars import Context
 from urllib.parse import urlsplit
 
 import psycopg
@@ -284,6 +286,19 @@ def test_open_transactions_leave_one_connection_for_single_calls(
 
         assert list(threads.map(claim_in_block, range(2 * size))) == [None] * 2 * size
         until(lambda: len(sessions(watcher)) == size + 1)
+
+
+def test_calls_that_wait_for_a_transaction_leave_a_thread_for_an_async_block(pg_url: str) -> None:
+    async def main() -> None:
+        async with alkstore.open_async(pg_url, pool_size=1) as store:
+            async with store.transaction():
+                # This occupies a thread, as a batch does that needs a transaction of its own.
+                waiting = Context().run(lambda: store._threads.submit(empty_block, store._wrapped))
+                async with store.lock("l", 60):
+                    assert await store.queue("q").claim_one("w") is None
+            await asyncio.wrap_future(waiting)
+
+    asyncio.run(main())
 
 
 def test_single_calls_alone_use_at_most_pool_size_connections(
