@@ -119,12 +119,22 @@ def schedules_named(views: Views, name: str) -> list[str]:
     ]
 
 
-def run_past_time(store: Store, views: Views, name: str, moment: datetime) -> Fired | None:
+def missed_time(views: Views, schedule: Row) -> int | None:
+    """Return the last skipped run time, unless a manual run since then may have made it up."""
+    at: int | None = schedule["last_skipped_at"]
+    runs = manual_runs(views, [schedule["name"]]).values()
+    return None if at is None or any(run["at"] >= at for run in runs) else at
+
+
+def run_past_time(
+    store: Store, views: Views, name: str, moment: datetime, *, only_missed: bool = False
+) -> Fired | None:
     """Enqueue the job of a past run time. Returns None if there is no such schedule.
 
     Raises:
         InvalidOption: The time is in the future, is not a run time, or has yet to be fired. The
-            run may also have had its own payload, which is not kept.
+            run may also have had its own payload, which is not kept. With `only_missed`, the time
+            is not the `missed_time`.
     """
     now, rows = views.schedules(f"name = {views.literal(name)}")
     if not rows:
@@ -137,6 +147,11 @@ def run_past_time(store: Store, views: Views, name: str, moment: datetime) -> Fi
         )
     if problem := _check_time(rows[0], calendar, moment, now):
         raise InvalidOption(f"invalid_option: {moment.isoformat()} {problem}")
+    if only_missed and moment.timestamp() != missed_time(views, rows[0]):
+        raise InvalidOption(
+            "invalid_option: this time is not known to be missed, so it may have run already. "
+            "To run it anyway, submit it again"
+        )
     return store.trigger_run(name, moment)
 
 

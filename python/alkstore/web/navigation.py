@@ -4,7 +4,6 @@ All pages are siblings, and every URL is relative, so the dashboard works under 
 """
 
 import re
-from collections.abc import Mapping
 from typing import Any, NamedTuple
 from urllib.parse import urlencode
 
@@ -25,6 +24,7 @@ class Report(NamedTuple):
     subject: str  # the queue, schedule or worker
     job_id: int  # see Result
     again: int  # 1 if the form had been submitted before
+    paused: tuple[str, ...]  # the queues whose pause the confirmation has warned of
 
 
 def page_url(page: str, queue: str | None = None, **query: Any) -> str:
@@ -37,7 +37,7 @@ def safe_url(url: str | None) -> str:
     return url if url and _PAGE_URL.fullmatch(url) else "./"
 
 
-def report_url(action: str, fields: Mapping[str, str], result: Result) -> str:
+def report_url(action: str, fields: QueryParams, result: Result) -> str:
     """Return the URL of the page in the form's `back` field, with a report of the action."""
     confirmed = whole_number(fields.get("count", "")) or 0
     report = Report(
@@ -47,8 +47,11 @@ def report_url(action: str, fields: Mapping[str, str], result: Result) -> str:
         subject=fields.get("schedule") or fields.get("worker") or fields.get("queue", ""),
         job_id=result.job_id,
         again=int(result.is_repeat),
+        paused=tuple(fields.getlist("paused")),
     )
-    query = urlencode({name: value for name, value in report._asdict().items() if value})
+    query = urlencode(
+        {name: value for name, value in report._asdict().items() if value}, doseq=True
+    )
     back = safe_url(fields.get("back"))
     return f"{back}{'&' if '?' in back else '?'}{query}"
 
@@ -61,4 +64,5 @@ def split_report(params: QueryParams) -> tuple[QueryParams, Report | None]:
         whole_number(params.get(name, "")) or 0 for name in ("took", "of", "job_id", "again")
     )
     own = QueryParams([item for item in params.multi_items() if item[0] not in Report._fields])
-    return own, Report(params["did"], took, of, params.get("subject", ""), job_id, again)
+    subject, paused = params.get("subject", ""), tuple(params.getlist("paused"))
+    return own, Report(params["did"], took, of, subject, job_id, again, paused)

@@ -15,7 +15,7 @@ def test_get_says_why_a_batch_waits(command, store, clock, monkeypatch):
     store.queue("slow").claim_one("w")
     assert command("get", "1")[1].partition("\nwhy this batch waits\n")[2].splitlines() == [
         "job 3 and 1 more: The queue {parts}\\n is paused.",
-        "job 7: Held in slow by the limit of 1 at once.",
+        "job 7: Held in slow by its limit of 1 at once.",
         "job 5: Waiting for a retry in flaky. The last is due in 30s.",
         "job 6: Running in slow.",
         "job 2: Waiting for the children of nested batches in nested.",

@@ -38,12 +38,12 @@ def test_stats_and_metrics_have_one_row_for_a_queue_and_its_tenants(command, sto
     assert command("stats")[1].splitlines() == [
         "QUEUE  READY  OLDEST  DELAYED  RUNNING  WORKERS  JOBS/MIN  TENANTS  LIMIT",
         "q          7      5s        -        1        -         -        3  "
-        "each tenant 1 at once; 1 of 3 tenants held",
+        "1 of 3 tenants held; each tenant is limited to 1 at once",
     ]
     assert command("stats", "q", "--limit", "2")[1].splitlines() == [
         "TENANT  READY  OLDEST  DELAYED  RUNNING  LIMIT",
-        "big         4  1m 35s        -        1  held: 1 at once",
-        "off         2  paused        -        -  1 at once",
+        "big         4  1m 35s        -        1  held by its limit of 1 at once",
+        "off         2  paused        -        -  limited by default to 1 at once",
     ]
     [idle] = objects(command("stats", "q", "--tenant", "idle", "--json")[1])[0]["tenants"]
     assert (idle["queue"], idle["rate"], idle["inherited"]) == ("q/tenant=idle", 5, False)
@@ -119,11 +119,22 @@ def test_stats_and_doctor_show_that_the_queues_limit_holds_its_tenants(command, 
     queue.tenant("b").enqueue(2)
     queue.tenant("a").claim_one("w")
     clock.advance(301)
-    assert "held: 1 at once; 1 of 2 tenants held" in command("stats")[1]
-    assert "held: shared 1 at once" in command("stats", "q")[1]
+    queue.set_shared_limit(rate=100)
+    assert command("stats")[1].endswith("  held by its limit of 1 at once\n")
+    held, running = command("stats", "q")[1].splitlines()[1:]
+    assert held.endswith("  held by the queue's limit of 1 at once")
+    assert running.endswith("  queue's limit of 1 at once; shared limit of 100 per second")
+    [row] = objects(command("stats", "q", "--tenant", "b", "--json")[1])[0]["tenants"]
+    assert (row["held_by"], row["queue_limit"], row["shared"]) == (
+        "the queue's limit of 1 at once",
+        {"concurrency": 1, "rate": None, "per_s": None},
+        {"concurrency": None, "rate": 100, "per_s": 1},
+    )
     report = command("doctor")[1]
     assert "held by its limit of 1 at once: 1 job is ready to run" in report
     assert "alkstore limit q --concurrency 2" in report
+    assert "If job 1 hangs, cancel it:  alkstore cancel q 1" in report
+    assert command("cancel", "q", "1", "--yes")[0] == 0
 
 
 def test_tenant_options_are_never_ignored(command, store):
@@ -247,14 +258,14 @@ def test_a_shared_limit_is_shown_as_holding_the_jobs(command, store, clock):
     clock.hide()
     queue = store.queue("q", visibility_timeout_s=10)
     queue.set_shared_limit(concurrency=1, rate=120, per_s=60)
-    assert command("stats")[1].endswith("  shared 1 at once and 120 per minute\n")
+    assert command("stats")[1].endswith("  shared limit of 1 at once and 120 per minute\n")
     for name in "ab":
         queue.tenant(name).enqueue_batch([1, 2])
     queue.tenant("a").claim_one("lost")
     clock.advance(400)
     queue.tenant("b").claim_one("w")
-    held = "held: shared 1 at once and 120 per minute"
-    assert command("stats")[1].endswith(f"{held}; 2 of 2 tenants held\n")
+    held = "held by the shared limit of 1 at once and 120 per minute"
+    assert command("stats")[1].endswith(f"{held}\n")
     assert command("stats", "q")[1].count(held) == 2
     metrics = samples(command("metrics")[1])
     assert metrics["alkstore_queue_held"] == {("q",): 1}

@@ -144,7 +144,7 @@ def test_the_overview_names_only_clear_slowdowns(target, report, clock):
         f"task?queue=q&task={task}&span=week" for task in ("worst", "daily", "new")
     ]
     assert "worst in q is 2,048" in page.text
-    assert "lists 1 more." in page.text
+    assert "leaves out 1 more." in page.text
     assert "No problems" not in page.text
 
 

@@ -34,7 +34,7 @@ def test_a_viewer_sees_why_a_batch_waits(store, target, clock, engine, request, 
         "The queue off is paused. job 5 and 1 more "
         "The tenant parts/tenant=acme is paused. job 3 and 1 more "
         "No worker has checked in for unserved. job 7 and 1 more "
-        "Held in own/tenant=a by the limit of 1 at once. job 10 "
+        "Held in own/tenant=a by its limit of 1 at once. job 10 "
         "Held in shared by the shared limit of 1 at once. job 12 "
         "Expired, and waiting for a sweep of later. job 18 "
         "Waiting for a retry in flaky. The last is due in 30s. job 15 "

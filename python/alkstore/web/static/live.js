@@ -4,6 +4,8 @@ const SLOW_MS = 4000;
 const TIMEOUT_MS = 60000;
 const main = document.querySelector("main");
 let isRefreshing = false;
+// A touch screen keeps :hover on the last element that was tapped.
+let canHover = matchMedia("(hover: hover)").matches;
 
 function showStale(reason) {
   const age = main.dataset.readAt ? ` Its data is from ${main.dataset.readAt}.` : "";
@@ -15,7 +17,7 @@ function showStale(reason) {
 
 // A refresh moves rows, so a click could hit another job. It is skipped while the pointer is on them.
 function showUnlessPointedAt(page) {
-  const isHeld = !!main.querySelector(":is(.jobs, article, table:has(button, .button)):hover");
+  const isHeld = canHover && !!main.querySelector(":is(.jobs, article, table:has(button, .button)):hover");
   document.getElementById("refresh-held").textContent = isHeld ? "Refreshing waits while the pointer is on a list." : "";
   if (isHeld) return;
   morph(main, page.querySelector("main"));
@@ -56,6 +58,9 @@ async function refreshForever() {
 
 // A reload must not repeat an action's message, or submit a refused form again.
 if (main.dataset.url) history.replaceState(null, "", main.dataset.url + location.hash);
+for (const type of ["pointerdown", "pointermove"]) {
+  addEventListener(type, (event) => (canHover = event.pointerType !== "touch"));
+}
 document.addEventListener("visibilitychange", refresh);
 // A page that Back restores from memory would show old data, and forms that were already used.
 addEventListener("pageshow", (event) => event.persisted && location.reload());
