@@ -88,14 +88,14 @@ def test_a_rollback_statement_in_a_nested_block_aborts_the_outer_block_too(store
 @pytest.mark.parametrize("passes_tx", [False, True])
 def test_a_jobs_calls_follow_the_lock_of_its_ack_through_nested_blocks(store, passes_tx):
     queue = store.queue("q")
-    queue.enqueue(1)
-    job = queue.claim_one("w")
+    queue.enqueue_batch([1, 2])
+    undone, job = queue.claim_batch("w", 2)
     with store.transaction():
         with suppress(KeyError), store.transaction() as tx:
-            assert job.ack(tx=tx if passes_tx else None)
-            assert not job.heartbeat()
+            assert undone.ack(tx=tx if passes_tx else None)
+            assert not undone.heartbeat()
             raise KeyError
-        assert job.heartbeat()
+        assert undone.heartbeat()
         with store.transaction() as tx:
             assert job.ack(tx=tx if passes_tx else None)
         assert not job.heartbeat()
