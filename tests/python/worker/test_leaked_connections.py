@@ -21,8 +21,9 @@ from tests.python.worker.leaking_tasks import LOOKUP
 @pytest.mark.parametrize(("raises", "is_old"), [(False, False), (True, False), (False, True)])
 @pytest.mark.parametrize("executor", ["thread", "loop", "process"])
 def test_the_outcome_is_stored_and_the_write_is_not(
-    sqlite_path, executor, raises, is_old, request, monkeypatch
+    sqlite_path, executor, raises, is_old, request, monkeypatch, caplog
 ):
+    caplog.set_level("CRITICAL", "alkstore.tasks")  # a captured record would keep the traceback
     monkeypatch.setattr(collector, "_due_at", 0.0)
     request.addfinalizer(partial(gc.set_threshold, *gc.get_threshold()))
     path, options = str(sqlite_path), {"processes": 1} if executor == "process" else {}
