@@ -272,7 +272,7 @@ SELECT pg_temp.advance(45);
 SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE subject IN ('r', 'w') $$, '0');
 SELECT pg_temp.advance(1);
 SELECT pg_temp.expect($$ SELECT finding FROM alkstore.doctor WHERE subject IN ('r', 'w') $$, 'no worker', 'silent worker');
-SELECT pg_temp.verdict('[doctor] workers have 45 seconds to check in after the server has started');
+SELECT pg_temp.verdict('[doctor] PostgreSQL: workers have 45 seconds to check in after the server has started');
 
 SELECT * FROM finish();
 ROLLBACK;
