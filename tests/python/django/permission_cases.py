@@ -116,7 +116,7 @@ def only_an_operator_controls_schedules():
     from alkstore.django import store
 
     store.schedule("s", "@every 1s", "scheduled", 1)
-    form = {"scheduled_for": "2020-01-31T07:30+01:00"}
+    form = dict.fromkeys(("scheduled_for", "warned_of"), "2020-01-31T07:30+01:00")
     for codename, status in (("view_dashboard", 403), ("change_dashboard", 303)):
         browser = login(codename, codename)
         assert ("pause-schedule?" in browser.get("/jobs/schedules").text) == (status == 303)
