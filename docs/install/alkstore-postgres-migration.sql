@@ -75,13 +75,13 @@ BEGIN
           parent_job, settled_job, stream_event}''::pg_catalog.name[]),
         (''view'', ''{_batch_states, _current_limits, _doctor_batches, _doctor_claims, _doctor_declined, _doctor_failing,
           _doctor_history, _doctor_objects, _doctor_others, _doctor_past, _doctor_queues, _doctor_rights, _doctor_schedules,
-          _doctor_server, _doctor_stand_ins, _doctor_waits, _doctor_workers, _expected_objects, _held_queues, _jobs_by_claim,
-          _jobs_by_death, _jobs_by_due, _jobs_by_error, _jobs_by_expiry, _jobs_by_id, _jobs_by_notice, _jobs_by_queue_death,
-          _jobs_by_retry, _jobs_by_serial_key, _jobs_by_stand_in, _live_jobs, _postponed_parents, _schedule_clocks,
-          _undumped_grants, activity, backlog_history, batches, child_jobs, consumers, dead_job_details, dead_jobs, doctor,
-          finished_job_details, idempotency_keys, job_history, jobs, limit_usage, limits, live_job_details, locks, planned_runs,
-          queue_settings, queue_stats, queue_totals, schedule_details, schedule_status, schedules, shared_limits, streams,
-          task_activity, task_stats, tenant_stats, workers}''::pg_catalog.name[]),
+          _doctor_server, _doctor_stand_ins, _doctor_waits, _doctor_workers, _expected_objects, _held_by_keys, _held_queues,
+          _jobs_by_claim, _jobs_by_death, _jobs_by_due, _jobs_by_error, _jobs_by_expiry, _jobs_by_id, _jobs_by_notice,
+          _jobs_by_queue_death, _jobs_by_retry, _jobs_by_serial_key, _jobs_by_stand_in, _live_jobs, _postponed_parents,
+          _schedule_clocks, _undumped_grants, activity, backlog_history, batches, child_jobs, consumers, dead_job_details,
+          dead_jobs, doctor, finished_job_details, idempotency_keys, job_history, jobs, limit_usage, limits, live_job_details,
+          locks, planned_runs, queue_settings, queue_stats, queue_totals, schedule_details, schedule_status, schedules,
+          shared_limits, streams, task_activity, task_stats, tenant_stats, workers}''::pg_catalog.name[]),
         (''trigger'', ''{_check_dump, _place_batch, _prune_keys, _prune_locks, _refuse_write, _refuse_write, _refuse_write,
           _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write,
           _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write,
@@ -101,7 +101,7 @@ BEGIN
           _erase_settings, _erase_stand_ins, _erase_window, _exact_now, _extend_lease, _extended_until, _find_erasable,
           _find_limit, _find_mark, _find_parent_queues, _fire, _fire_if_retimed, _fire_keyed, _fire_runs, _forget_children,
           _free_serial_key, _give_up_on_ring, _goal_after, _grant, _grant_tables, _has_backlog, _has_due_entry, _has_limits,
-          _has_live_child, _has_pauses, _has_settings, _history_s, _hold_parents, _identity, _in_step, _interval_s,
+          _has_live_child, _has_pauses, _has_settings, _history_s, _hold_parents, _identity, _in_step, _interval_s, _is_closed,
           _is_limit_setting, _is_long_scan, _is_mostly_dead, _is_new_session, _is_of_tenant, _is_orphan, _is_outdated,
           _is_paused, _is_unchecked, _is_within_batch, _keep_grants_in_dumps, _keep_predecessors, _keep_visible, _lane_key,
           _latest_receipt, _lease, _leave, _limit_key, _line_up, _lock_keyed, _lock_limits, _lock_to_end, _lock_tracked,
@@ -114,28 +114,28 @@ BEGIN
           _prune_backlog_samples, _prune_inherited_limits, _prune_keys, _prune_locks, _prune_receipts, _publish, _purge_batch,
           _put_aside, _put_tenants_aside, _record_admitted, _record_attempts, _record_batches, _record_cancelled,
           _record_lapses, _record_skips, _refuse, _refuse_batch, _refuse_name, _refuse_other_task, _refuse_write, _reject,
-          _rejoin, _rejoin_batches, _release, _release_lock, _reported_queue, _request_lock_pruning, _resume_scan, _retry,
-          _retry_unlocked, _revoke_defaults, _rights, _round_ms, _round_up, _rows_read, _runs_alone, _runs_until,
-          _sample_backlog, _save_rotation, _save_schedule, _scan_due_tenants, _scan_tenants, _send_notices, _set_mark,
-          _settle_one, _settled_offset, _shared_name, _short_scan, _shorten_walk, _skip_lost_numbers, _start_rotation,
-          _stop_row, _store_keys, _store_limit, _successor, _sum_durations, _sum_up_activity, _summarize_durations,
-          _sweep_expired, _sweep_queue, _take_over_sequences, _take_turn, _tally_children, _task_name, _task_of, _trigger,
-          _unchanged_or_own, _unswept_page, _visible_jobs, _wait_for_turn, _waiting_parents, _wake, _wake_freed, _wake_key,
-          _wake_requested, _wake_tenant, _walk_batches, _why_refused, _why_short, _with_attempts, _with_key, _write_dead_job,
-          _write_limit, _write_receipt, _write_schedule, ack, ack_batch, ack_jobs, ack_with_results, acquire_lock,
-          active_tenants, add_children, add_children, cancel, cancel_batch, check_in, check_in_tasks, check_out, claim,
-          claim_job, claim_next, claim_with_capacity, claim_with_key_prefetch, debounce, discard, end_claims, enqueue,
-          enqueue_batch, enqueue_once, erase_tenant, extend_calendar, fail, find_claims, fire_schedules, get_batch,
-          get_child_results, get_history, get_idempotency_key, get_job, get_parent, get_status, grant_application,
-          grant_operator, grant_producer, grant_scheduler, grant_viewer, grant_worker, heartbeat, is_notice, last_offset,
-          lead_schedules, mute, next_due, notify, notify_default, outbox_cancel, outbox_claim, outbox_claim_with_capacity,
-          outbox_claim_with_key_prefetch, outbox_enqueue, outbox_get_job, outbox_sweep_expired, outbox_sweep_expired, pause,
-          pause_schedule, payload_limit, publish, publish_batch, purge_history, read_stream, recover_claims, release, release,
-          release_lock, renew_lock, replace_job, reschedule, resign_schedules, resume, resume_schedule, retry, revive,
-          revoke_all, run_jobs, save_offset, schedule, set_dead_notice, set_history, set_limit, set_notify_default, set_payload,
-          set_payload_limit, set_progress, set_result, set_schedule, set_shared_limit, settle_batch, subscribe, sweep_all,
-          sweep_expired, sweep_expired, trigger_run, trigger_schedule, trim_stream, unschedule, unsubscribe, version,
-          wake_channel}''::pg_catalog.name[])
+          _rejoin, _rejoin_batches, _release, _release_lock, _reported_queue, _request_lock_pruning, _reserved_slots,
+          _resume_scan, _retry, _retry_unlocked, _revoke_defaults, _rights, _round_ms, _round_up, _rows_read, _runs_alone,
+          _runs_until, _sample_backlog, _save_rotation, _save_schedule, _scan_due_tenants, _scan_tenants, _send_notices,
+          _set_mark, _settle_one, _settled_offset, _shared_name, _short_scan, _shorten_walk, _skip_lost_numbers,
+          _start_rotation, _stop_row, _store_keys, _store_limit, _successor, _sum_durations, _sum_up_activity,
+          _summarize_durations, _sweep_expired, _sweep_queue, _take_over_sequences, _take_turn, _tally_children, _task_name,
+          _task_of, _trigger, _unchanged_or_own, _unswept_page, _visible_jobs, _wait_for_turn, _waiting_parents, _wake,
+          _wake_freed, _wake_key, _wake_requested, _wake_tenant, _walk_batches, _why_limited, _why_refused, _why_short,
+          _with_attempts, _with_key, _write_dead_job, _write_limit, _write_receipt, _write_schedule, ack, ack_batch, ack_jobs,
+          ack_with_results, acquire_lock, active_tenants, add_children, add_children, cancel, cancel_batch, check_in,
+          check_in_tasks, check_out, claim, claim_job, claim_next, claim_with_capacity, claim_with_key_prefetch, debounce,
+          discard, end_claims, enqueue, enqueue_batch, enqueue_once, erase_tenant, extend_calendar, fail, find_claims,
+          fire_schedules, get_batch, get_child_results, get_history, get_idempotency_key, get_job, get_parent, get_status,
+          grant_application, grant_operator, grant_producer, grant_scheduler, grant_viewer, grant_worker, heartbeat, is_notice,
+          last_offset, lead_schedules, mute, next_due, notify, notify_default, outbox_cancel, outbox_claim,
+          outbox_claim_with_capacity, outbox_claim_with_key_prefetch, outbox_enqueue, outbox_get_job, outbox_sweep_expired,
+          outbox_sweep_expired, pause, pause_schedule, payload_limit, publish, publish_batch, purge_history, read_stream,
+          recover_claims, release, release, release_lock, renew_lock, replace_job, reschedule, resign_schedules, resume,
+          resume_schedule, retry, revive, revoke_all, run_jobs, save_offset, schedule, set_dead_notice, set_history, set_limit,
+          set_notify_default, set_payload, set_payload_limit, set_progress, set_result, set_schedule, set_shared_limit,
+          settle_batch, subscribe, sweep_all, sweep_expired, sweep_expired, trigger_run, trigger_schedule, trim_stream,
+          unschedule, unsubscribe, version, wake_channel}''::pg_catalog.name[])
         -- End of generated lines
       ),
       -- The tables with user data, and the version that added each.
@@ -679,6 +679,19 @@ BEGIN
   LOOP
     EXECUTE format(''ALTER FUNCTION \x25s RENAME TO \x25I'', old.signature, ''_old_'' || old.name || old.signature::oid::text);
   END LOOP;
+END \x24\x24;
+
+-- Upgrade step from versions before 0.34.0. _admit_shares gains arguments, so it is renamed for replaced_objects.sql to drop.
+-- No call that has waited for the upgrade needs it, because its caller starts only after _job has been read.
+DO \x24\x24
+DECLARE
+  old regprocedure;
+BEGIN
+  IF nullif(current_setting(''alkstore.upgrade_from''), '''')::int[] < ''{0,34,0}'' THEN
+    FOR old IN SELECT p.oid FROM pg_catalog.pg_proc p WHERE p.pronamespace = to_regnamespace(''@alkstore@'') AND p.proname = ''_admit_shares'' LOOP
+      EXECUTE format(''ALTER FUNCTION \x25s RENAME TO _old__admit_shares'', old);
+    END LOOP;
+  END IF;
 END \x24\x24;
 
 -- _now returns the current time in whole seconds, and all stored timestamps and expiry checks use it, so that
@@ -1309,7 +1322,7 @@ AS \x24\x24
       get_child_results, get_history, is_notice, queue_settings, claim_next, ack_jobs, active_tenants, limits, limit_usage,
       shared_limits, get_job, outbox_claim, outbox_claim_with_capacity, outbox_claim_with_key_prefetch, outbox_get_job,
       outbox_sweep_expired, acquire_lock, renew_lock, release_lock, subscribe, read_stream, last_offset, save_offset,
-      trim_stream, check_in, check_out, check_in_tasks, _jobs_by_notice, _now, _postponed_parents}''::text[]),
+      trim_stream, check_in, check_out, check_in_tasks, _held_by_keys, _jobs_by_notice, _now, _postponed_parents}''::text[]),
     (''scheduler'', ''{schedule, set_schedule, extend_calendar, unschedule, trigger_schedule, trigger_run, pause_schedule,
       resume_schedule, fire_schedules, lead_schedules, resign_schedules, schedules, schedule_details, schedule_status,
       planned_runs, locks, payload_limit, _now}''::text[]),
@@ -1317,9 +1330,10 @@ AS \x24\x24
       get_history, job_history, queue_settings, queue_totals, tenant_stats, limits, limit_usage, shared_limits, get_job,
       jobs, dead_jobs, live_job_details, dead_job_details, finished_job_details, queue_stats, schedules, schedule_details,
       schedule_status, planned_runs, locks, streams, consumers, doctor, workers, activity, task_activity, task_stats,
-      backlog_history, _doctor_jobs, _held_queues, _jobs_by_claim, _jobs_by_death, _jobs_by_due, _jobs_by_error,
-      _jobs_by_expiry, _jobs_by_id, _jobs_by_notice, _jobs_by_queue_death, _jobs_by_retry, _jobs_by_serial_key,
-      _jobs_by_stand_in, _now, _postponed_parents, _rights, _summarize_durations, _task_name}''::text[]),
+      backlog_history, _doctor_jobs, _held_by_keys, _held_queues, _jobs_by_claim, _jobs_by_death, _jobs_by_due,
+      _jobs_by_error, _jobs_by_expiry, _jobs_by_id, _jobs_by_notice, _jobs_by_queue_death, _jobs_by_retry,
+      _jobs_by_serial_key, _jobs_by_stand_in, _now, _postponed_parents, _rights, _summarize_durations,
+      _task_name}''::text[]),
     (''operator'', ''{notify_default, set_notify_default, cancel, reschedule, set_payload, revive, discard, pause, resume,
       cancel_batch, set_history, purge_history, set_dead_notice, erase_tenant, set_limit, set_shared_limit, outbox_cancel,
       unsubscribe, set_payload_limit}''::text[]),
@@ -1345,7 +1359,8 @@ BEGIN
       (''batches'', ''{_job,_child,_batch,_batch_tally,_ended_batch}''),
       (''live_job_details'', ''{_job,_dead_job,_keyed_job,_child,_batch}''), (''dead_job_details'', ''{_dead_job}''),
       (''finished_job_details'', ''{_attempt}''), (''shared_limits'', ''{_job,_queue_limit,_paused_queue}''),
-      (''limit_usage'', ''{_job,_queue_limit,_paused_queue}''), (''_held_queues'', ''{_activity}'')) r (name, tables)
+      (''limit_usage'', ''{_job,_queue_limit,_paused_queue}''), (''_held_queues'', ''{_activity}''),
+      (''_held_by_keys'', ''{_job,_keyed_job}'')) r (name, tables)
     JOIN pg_catalog.pg_class v ON v.relname = r.name
     JOIN pg_catalog.pg_proc p ON p.pronamespace = v.relnamespace AND p.proname = ''_begin''
     CROSS JOIN aclexplode(v.relacl) a, unnest(r.tables) t (name)
@@ -1817,21 +1832,10 @@ Errors: AK001 invalid_name, AK003 invalid_option.
 Example:
   SELECT alkstore.set_shared_limit(''''emails'''', rate => 100, per_s => 60);'';
 
--- True within a claim_next, unless a rate applies to the queue. Its limited jobs may then exceed the worker''s capacity.
+-- Only a claim that is under way during an upgrade from 0.33 calls this, so the next release can drop it.
 CREATE OR REPLACE FUNCTION @alkstore@._may_prefetch_slots(queue text) RETURNS boolean
-LANGUAGE plpgsql STABLE
-AS \x24\x24
-DECLARE
-  shared_name text := @alkstore@._shared_name(queue);
-BEGIN
-  IF current_setting(''alkstore._prefetch_slots'', true) IS DISTINCT FROM ''on'' THEN
-    RETURN false;
-  END IF;
-  RETURN (SELECT l.rate FROM @alkstore@._find_limit(shared_name) l) IS NULL AND coalesce(
-    (SELECT l.rate IS NULL FROM @alkstore@._find_limit(queue) l WHERE NOT l.inherited),
-    (SELECT l.rate IS NULL FROM @alkstore@._queue_limit l WHERE l.queue = @alkstore@._base_queue(_may_prefetch_slots.queue) || ''/tenant=''),
-    true);
-END \x24\x24;
+LANGUAGE sql IMMUTABLE
+AS \x24\x24 SELECT false \x24\x24;
 
 -- Does the work of _admit (admit.sql) for a tenant of a limited queue. `shared_row` and `shared_held` are to that limit what `limit_row`
 -- and `held` are to the tenant''s own. Where the tenant has none, those two get the shared values, because they also mark the jobs as limited.
@@ -1853,14 +1857,14 @@ BEGIN
   wanted := 0::bigint;
   moment := @alkstore@._now();
   SELECT * INTO shared FROM @alkstore@._queue_limit q WHERE q.ctid = shared_row;
-  IF capacity = 0 OR shared.queue = base AND @alkstore@._opens_at(shared) > moment THEN
-    reason := CASE capacity WHEN 0 THEN ''capacity'' ELSE ''shared_limit'' END;
+  IF shared.queue = base AND @alkstore@._is_closed(shared, capacity, moment) THEN
+    reason := @alkstore@._why_limited(0, capacity, shared.rate, ''shared_limit'');
     RETURN;
   ELSIF limit_row IS NOT NULL THEN
     SELECT * INTO own FROM @alkstore@._queue_limit q WHERE q.ctid = limit_row;
-    IF own.queue = _admit_shared.queue AND @alkstore@._opens_at(own) > moment THEN
+    IF own.queue = _admit_shared.queue AND @alkstore@._is_closed(own, capacity, moment) THEN
       IF NOT own.inherited OR EXISTS (SELECT FROM @alkstore@._current_limits c WHERE c.queue = own.queue) THEN
-        reason := ''limit'';
+        reason := @alkstore@._why_limited(0, capacity, own.rate, ''limit'');
         RETURN;
       END IF;
     END IF;
@@ -1884,7 +1888,7 @@ BEGIN
     held := free.held;
     wanted := least(asked, free.jobs);
     IF wanted < asked THEN
-      reason := CASE wanted WHEN capacity THEN ''capacity'' ELSE ''limit'' END;
+      reason := @alkstore@._why_limited(wanted, capacity, own.rate, ''limit'');
     END IF;
   ELSE
     IF limit_row IS NULL THEN  -- the tenant may have been given limits during the wait
@@ -1903,8 +1907,8 @@ BEGIN
     shared_held := free.held;
     held := coalesce(held, shared_held);
     limit_row := coalesce(limit_row, shared_row);
-    IF free.jobs < asked AND free.jobs <= wanted THEN
-      reason := CASE free.jobs WHEN capacity THEN ''capacity'' ELSE ''shared_limit'' END;
+    IF free.jobs < wanted OR free.jobs = wanted AND reason = ''limit'' THEN
+      reason := @alkstore@._why_limited(free.jobs, capacity, shared.rate, ''shared_limit'');
       wanted := free.jobs;
     END IF;
   END IF;
@@ -1965,6 +1969,29 @@ BEGIN
   RETURN greatest(deadline + interval ''1 s'', to_timestamp(l.next_tick / l.rate));
 END \x24\x24;
 
+-- The slots that a prefetch must leave free. A worker that is killed then leaves those to the others until its claims lapse.
+CREATE OR REPLACE FUNCTION @alkstore@._reserved_slots(concurrency bigint) RETURNS bigint
+LANGUAGE sql IMMUTABLE
+AS \x24\x24 SELECT concurrency / 2 \x24\x24;
+
+-- True if the row `l` allows a claim with this capacity no job at `moment`.
+CREATE OR REPLACE FUNCTION @alkstore@._is_closed(l @alkstore@._queue_limit, capacity bigint, moment timestamptz) RETURNS boolean
+LANGUAGE plpgsql STABLE
+AS \x24\x24
+BEGIN
+  IF capacity = 0 THEN
+    l.concurrency := l.concurrency - @alkstore@._reserved_slots(l.concurrency);
+    RETURN l.rate IS NOT NULL OR @alkstore@._opens_at(l) > moment;
+  END IF;
+  RETURN @alkstore@._opens_at(l) > moment;
+END \x24\x24;
+
+-- The stopped_by of a claim to which a limit allows only `jobs`. It is `capacity` if the caller must wait for a free handler. A claim
+-- that gets jobs before it reaches the reserved slots reports the limit instead, so that claim_next continues with other tenants.
+CREATE OR REPLACE FUNCTION @alkstore@._why_limited(jobs bigint, capacity bigint, rate bigint, limit_name text) RETURNS text
+LANGUAGE sql IMMUTABLE
+AS \x24\x24 SELECT CASE WHEN jobs = capacity AND (jobs = 0 OR rate IS NOT NULL) THEN ''capacity'' ELSE limit_name END \x24\x24;
+
 -- True if a tenant''s row is missing or inherited, and differs from the row of its prefix. A missing row is all NULL.
 CREATE OR REPLACE FUNCTION @alkstore@._is_outdated(l @alkstore@._queue_limit, of_prefix @alkstore@._queue_limit) RETURNS boolean
 LANGUAGE sql IMMUTABLE
@@ -2005,7 +2032,8 @@ BEGIN
 END \x24\x24;
 
 -- Takes back the slots of lapsed claims. `jobs` is how many the row `l` and the capacity allow at `moment`, and may be negative.
--- `held` lists the jobs that hold a slot, and is NULL without a concurrency limit. The caller holds the row''s advisory lock.
+-- Only a concurrency limit without a rate allows more than the capacity. `held` lists the jobs that hold a slot, and is NULL without
+-- a concurrency limit. The caller holds the row''s advisory lock.
 CREATE OR REPLACE FUNCTION @alkstore@._allowance(
   l @alkstore@._queue_limit, capacity bigint, moment timestamptz, OUT jobs bigint, OUT held bigint[])
 LANGUAGE plpgsql VOLATILE
@@ -2035,17 +2063,19 @@ BEGIN
       SELECT ARRAY(SELECT unnest(held) EXCEPT SELECT f.id FROM freed f) INTO held;
     END IF;
   END IF;
-  jobs := least(capacity, l.concurrency - cardinality(held));
+  jobs := l.concurrency - cardinality(held);
   IF l.rate IS NOT NULL THEN
     -- The rate allows each job whose first tick falls within this second. Ticks before this second are lost, so there is no burst.
     tick := date_part(''epoch'', moment)::bigint * l.rate;
-    jobs := least(jobs, (tick + l.rate - greatest(l.next_tick, tick) + l.per_s - 1) / l.per_s);
+    jobs := least(jobs, capacity, (tick + l.rate - greatest(l.next_tick, tick) + l.per_s - 1) / l.per_s);
+  ELSIF jobs > capacity THEN
+    jobs := greatest(capacity, jobs - @alkstore@._reserved_slots(l.concurrency));
   END IF;
 END \x24\x24;
 
 -- Lowers `wanted` to what the limits allow at `moment`, which is read after the wait. `held` lists the jobs that hold a slot, and
 -- is NULL without a concurrency limit. `limit_row` is the ctid of the queue''s row in _queue_limit, and becomes NULL if the queue
--- has no limits after all. `reason` says why `wanted` was lowered. No limited job may wait for a handler, so `capacity` lowers it too.
+-- has no limits after all. `reason` says why `wanted` was lowered.
 --
 -- The lock is advisory, so that a claim that finds nothing writes nothing. claim waits for it, because a worker whose claim was
 -- empty sleeps, and would leave the allowance unused. claim_with_capacity tells its caller to try again instead. A transaction with
@@ -2080,8 +2110,8 @@ BEGIN
       wanted := 0::bigint;
       RETURN;
     END IF;
-  ELSIF capacity = 0 OR l.queue = _admit.queue AND @alkstore@._opens_at(l) > moment THEN
-    reason := CASE capacity WHEN 0 THEN ''capacity'' ELSE ''limit'' END;
+  ELSIF l.queue = _admit.queue AND @alkstore@._is_closed(l, capacity, moment) THEN
+    reason := @alkstore@._why_limited(0, capacity, l.rate, ''limit'');
     wanted := 0::bigint;
     RETURN;
   ELSIF NOT @alkstore@._has_due_entry(queue, moment) THEN
@@ -2118,7 +2148,7 @@ BEGIN
   held := free.held;
   allowance := free.jobs;
   IF allowance < wanted THEN
-    reason := CASE allowance WHEN capacity THEN ''capacity'' ELSE ''limit'' END;
+    reason := @alkstore@._why_limited(allowance, capacity, l.rate, ''limit'');
     wanted := allowance;
   END IF;
 END \x24\x24;
@@ -2185,9 +2215,6 @@ BEGIN
   SELECT l.place INTO limit_row FROM @alkstore@._find_limit(name) l;
   IF NOT FOUND AND strpos(name, ''/tenant='') = 0 THEN  -- a tenant may inherit limits
     RETURN ROW(wanted, NULL, NULL, moment, NULL, NULL, NULL)::@alkstore@._admission;
-  END IF;
-  IF wanted > capacity AND @alkstore@._may_prefetch_slots(name) THEN
-    capacity := wanted;
   END IF;
   shared_name := @alkstore@._shared_name(name);
   SELECT l.place INTO shared_row FROM @alkstore@._find_limit(shared_name) l;
@@ -5268,8 +5295,7 @@ COMMENT ON TYPE @alkstore@.claimed_job IS
   workers, so the worker should run no other job at the same time.
 - `counted_attempt`: the attempt number that `max_attempts` limits, as in "attempt 2 of 3". Unlike `attempt`, it does
   not include released claims, and it starts at 1 again after a revive.
-- `limited`: true if the queue has a limit. Start such a job immediately, because it occupies a slot or part of a
-  rate.'';
+- `limited`: true if the queue has a limit. Start such a job promptly, because it occupies a slot or part of a rate.'';
 
 DO \x24\x24
 BEGIN
@@ -5669,8 +5695,9 @@ the worker could not start in time. The call never waits for another claim on a 
 This call is specialized. Most workers use `claim_next`, which also serves tenants.
 
 - `queue`, `worker_id`, `n`: the same as in `claim`.
-- `capacity`: how many jobs the worker can start now. Jobs that have a `serial_key` or one attempt left, or whose queue
-  has a limit, are claimed only among the first `capacity` jobs. Default: `n`.
+- `capacity`: how many jobs the worker can start now. Jobs that have a `serial_key`, one attempt left or a rate limit
+  are claimed only among the first `capacity` jobs. Further jobs under a concurrency limit are claimed only while half
+  of its slots stay free. Default: `n`.
 - `idle`: whether the worker has no other jobs. Only then does it get a job that must run `alone`. Default: true.
 - `instance`, `request`: an optional name for this call, which `find_claims` takes if the reply is lost. `instance` is
   a random text that no other worker uses, and `request` a number that grows with each call.
@@ -5724,8 +5751,7 @@ at most one job for each key. If the worker crashes, all those keys are blocked 
 This call is specialized. Most workers use `claim_next`, which has the option `prefetch_keys`.
 
 - `queue`, `worker_id`, `n`, `idle`, `instance`, `request`: the same as in `claim_with_capacity`.
-- `capacity`: how many jobs the worker can start now. Jobs that have one attempt left, or whose queue has a limit, are
-  claimed only among the first `capacity` jobs. Default: `n`.
+- `capacity`: how many jobs the worker can start now. It still bounds jobs with one attempt left or a limit. Default: `n`.
 
 Returns `claim_result` rows, as `claim_with_capacity` does.
 
@@ -11265,7 +11291,7 @@ DECLARE
   job @alkstore@.claim_result;
 BEGIN
   -- 1. Claim from the first queues together.
-  admitted := @alkstore@._admit_shares(base, names, shares, moment, prefetches => wanted > capacity);
+  admitted := @alkstore@._admit_shares(base, names, shares, wanted, capacity, moment);
   picked := @alkstore@._pick_shares(names, admitted.allowed, moment, prefetches => wanted > capacity);
   IF snapshot IS NOT NULL AND picked.ids <> ''{}'' THEN
     IF cardinality(@alkstore@._keep_visible(snapshot, picked.ids)) < cardinality(picked.ids) THEN
@@ -11318,17 +11344,20 @@ END \x24\x24;
 --   helds       The jobs that hold each one''s slots, as text, because the arrays differ in length.
 --   limited     The names of those with a limit. It is that of the prefix, which `has_slots` and `has_rate` describe.
 CREATE OR REPLACE FUNCTION @alkstore@._admit_shares(
-  base text, names text[], shares bigint[], moment timestamptz, prefetches boolean,
+  base text, names text[], shares bigint[], wanted bigint, capacity bigint, moment timestamptz,
   OUT allowed bigint[], OUT limit_rows tid[], OUT helds text[],
   OUT limited text[], OUT has_slots boolean, OUT has_rate boolean)
 LANGUAGE plpgsql VOLATILE
 AS \x24\x24
 DECLARE
   short_list CONSTANT int := 8;
+  prefetches boolean := wanted > capacity;
+  handlers bigint := capacity;  -- those that stay free even if each earlier queue delivers its whole share
+  reserved bigint;
   of_prefix @alkstore@._queue_limit\x25ROWTYPE;
   own record;
   free record;
-  i int := 0;
+  i int;
 BEGIN
   allowed := ''{}'';
   limited := ''{}'';
@@ -11345,6 +11374,7 @@ BEGIN
     limited := array_remove(names, base);
     has_slots := of_prefix.concurrency IS NOT NULL;
     has_rate := of_prefix.rate IS NOT NULL;
+    reserved := CASE WHEN prefetches THEN @alkstore@._reserved_slots(of_prefix.concurrency) ELSE 0 END;
   END IF;
   FOR own IN
     SELECT u.name, l.* FROM (SELECT unnest(names)) u (name)
@@ -11352,19 +11382,23 @@ BEGIN
   LOOP
     EXIT WHEN own.name <> base AND (prefetches AND has_rate OR (own.concurrency, own.rate, own.per_s)
       IS DISTINCT FROM (of_prefix.concurrency, of_prefix.rate, of_prefix.per_s));
-    i := i + 1;
-    CONTINUE WHEN own.name = base OR own.place IS NULL;  -- the caller applies the base queue''s limit
-    limit_rows[i] := own.place;
-    -- While a short list leaves enough room, it does not matter which of its claims have ended.
-    IF NOT has_rate AND cardinality(own.held) <= least(own.concurrency - shares[i], short_list) THEN
-      helds[i] := own.held::text;
-    ELSE
-      free := @alkstore@._allowance(own.whole, shares[i], moment);
-      shares[i] := greatest(free.jobs, 0);
-      helds[i] := free.held::text;
+    i := cardinality(allowed) + 1;
+    IF own.name <> base AND own.place IS NOT NULL THEN  -- the caller applies the base queue''s limit
+      limit_rows[i] := own.place;
+      -- While a short list leaves enough room, it does not matter which of its claims have ended.
+      IF NOT has_rate AND cardinality(own.held) <= least(own.concurrency - reserved - shares[i], short_list) THEN
+        helds[i] := own.held::text;
+      ELSE
+        free := @alkstore@._allowance(own.whole, greatest(handlers, 0), moment);
+        -- Earlier queues may deliver only one job each. If this one could use the handlers that are then left, it needs _admit.
+        EXIT WHEN prefetches AND free.jobs < least(shares[i], own.concurrency - cardinality(free.held), capacity - (i - 1));
+        shares[i] := greatest(least(free.jobs, shares[i]), 0);
+        helds[i] := free.held::text;
+      END IF;
     END IF;
+    allowed := allowed || shares[i];
+    handlers := handlers - shares[i];
   END LOOP;
-  allowed := shares[1\x3ai];
 END \x24\x24;
 
 -- Takes the queues'' advisory locks up to the first that is not free, and returns the names before that one.
@@ -11566,6 +11600,9 @@ BEGIN
 
   -- 5. Explain a short result, and save the position and the receipt.
   IF taken < n AND job.alone IS NOT TRUE THEN
+    IF reason = ''shared_limit'' THEN
+      reason := @alkstore@._why_limited(taken, capacity, rate => NULL, limit_name => reason);
+    END IF;
     reason := @alkstore@._why_short(rotation, reason);
     IF reason IS NOT NULL THEN
       RETURN QUERY SELECT * FROM @alkstore@._stop_row(base, reason);
@@ -11596,14 +11633,13 @@ DECLARE
 BEGIN
   jobs := missing;
   IF is_shared THEN
-    SELECT l.whole, l.place, l.rate IS NOT NULL AS has_rate INTO shared
-    FROM @alkstore@._find_limit(base) l;
-    free := @alkstore@._allowance(shared.whole, CASE WHEN shared.has_rate THEN capacity END, @alkstore@._now());
+    SELECT l.whole, l.place, l.rate INTO shared FROM @alkstore@._find_limit(base) l;
+    free := @alkstore@._allowance(shared.whole, greatest(capacity, 0), @alkstore@._now());
     shared_row := shared.place;
     shared_held := free.held;
     jobs := least(jobs, free.jobs);
     IF jobs <= 0 THEN
-      reason := CASE WHEN capacity <= 0 AND shared.has_rate THEN ''capacity'' ELSE ''shared_limit'' END;
+      reason := CASE WHEN capacity <= 0 AND shared.rate IS NOT NULL THEN ''capacity'' ELSE ''shared_limit'' END;
     END IF;
   ELSIF missing - capacity >= large_prefetch THEN
     -- Such jobs are short, and cost less in longer turns. Under a shared limit, one long turn could use it all.
@@ -11646,9 +11682,8 @@ DECLARE
 BEGIN
   n := least(coalesce(n, 1), 2147483647);
   capacity := coalesce(@alkstore@._check_option(''capacity'', capacity, 0), n);
-  IF n > capacity THEN  -- as in claim_with_key_prefetch
-    PERFORM set_config(''alkstore._prefetch_slots'', ''on'', true),
-      set_config(''alkstore._prefetch_keys'', CASE WHEN prefetch_keys THEN ''on'' ELSE '''' END, true);
+  IF prefetch_keys THEN  -- as in claim_with_key_prefetch
+    PERFORM set_config(''alkstore._prefetch_keys'', ''on'', true);
   END IF;
   IF n > 0 AND strpos(queue, ''/tenant='') = 0 THEN
     -- The row comes first, because the jobs'' indexes can have many dead entries.
@@ -11676,8 +11711,8 @@ BEGIN
       claim_next.queue, claim_next.worker_id, n, capacity, idle IS NOT FALSE, instance COLLATE "C", request, snapshot) c
     ORDER BY c.priority DESC NULLS LAST, c.run_at, c.job_id;
   END IF;
-  IF n > capacity THEN
-    PERFORM set_config(''alkstore._prefetch_slots'', '''', true), set_config(''alkstore._prefetch_keys'', '''', true);
+  IF prefetch_keys THEN
+    PERFORM set_config(''alkstore._prefetch_keys'', '''', true);
   END IF;
   IF snapshot IS NOT NULL THEN
     CLOSE snapshot;
@@ -11689,7 +11724,8 @@ whose turn it is. Settle each job with the `queue` of its own row.
 
 - `queue`, `worker_id`, `n`, `idle`, `instance`, `request`: the same as in `claim_with_capacity`.
 - `capacity`: how many jobs the worker can start now. Jobs that have a `serial_key`, one attempt left or a rate limit
-  are claimed only among the first `capacity` jobs. Default: `n`.
+  are claimed only among the first `capacity` jobs. Further jobs under a concurrency limit are claimed only while half
+  of its slots stay free. Default: `n`.
 - `prefetch_keys`: whether jobs with a `serial_key` may exceed the capacity. Default: false.
 
 Returns one `claim_result` row for each job, in the order of the turns. **A last row with `stopped_by` is not a job.**
@@ -13344,7 +13380,7 @@ Example:
 -- does the Python package for stats, metrics and the dashboard, so keep its name and columns.
 --
 -- - A slot is free for a moment after each ack. The concurrency therefore also counts as reached if the workers have enough
---   handlers to fill it, apart from those that are busy with other queues.
+--   handlers to fill it, apart from those that are busy with other queues, and some backlog is not held by its tenant''s limit.
 -- - A rate can stay used up long after the last worker has stopped, so it counts only with a worker or a running job. If no worker
 --   has ever checked in, the claims that used it up are the only sign of a worker, and they suffice. The test for a running job
 --   comes last, because it counts all jobs.
@@ -13359,6 +13395,7 @@ WITH staff AS (
   GROUP BY w.queue),
 -- Citus cannot plan activity beside a job table, unless it is materialized.
 checked_in AS MATERIALIZED (SELECT DISTINCT split_part(a.queue, ''/tenant='', 1) FROM @alkstore@.activity a),
+usage AS MATERIALIZED (TABLE @alkstore@.limit_usage),
 settings AS (
   SELECT s.*, s.concurrency = min(s.concurrency) OVER w AS is_lowest, s.rate::numeric / s.per_s = min(s.rate::numeric / s.per_s) OVER w AS is_slowest
   FROM (
@@ -13369,16 +13406,45 @@ SELECT u.queue, l.concurrency, l.rate, l.per_s, l.shared
 FROM (
   SELECT u.*, split_part(u.queue, ''/tenant='', 1) AS base,
     CASE WHEN u.queue IN (SELECT o.queue FROM settings o) THEN u.queue ELSE split_part(u.queue, ''/tenant='', 1) || ''/tenant='' END AS source
-  FROM @alkstore@.limit_usage u) u
+  FROM usage u) u
 JOIN settings l ON l.queue = u.source
 LEFT JOIN staff w ON w.queue = u.queue
 LEFT JOIN staff b ON b.queue = u.base AND u.base <> u.queue
 WHERE l.is_lowest AND (
     u.has_backlog AND (u.held_by = ''concurrency'' OR w.handlers >= l.concurrency OR b.idle + u.slots_in_use >= l.concurrency)
-    OR w.handlers >= l.concurrency AND u.queue IN (SELECT t.queue FROM @alkstore@.queue_totals t WHERE t.ready > 0 AND NOT t.paused))
+    OR w.handlers >= l.concurrency AND u.queue IN (
+      SELECT split_part(s.queue, ''/tenant='', 1) FROM @alkstore@.queue_stats s GROUP BY 1
+      HAVING bool_or(s.ready > 0 AND NOT s.paused AND s.queue NOT IN (SELECT t.queue FROM usage t WHERE t.held_by IS NOT NULL))
+        AND NOT bool_or(s.paused AND strpos(s.queue, ''/tenant='') = 0)))
   OR l.is_slowest AND u.held_by = ''rate'' AND (
     w.queue IS NOT NULL OR b.queue IS NOT NULL OR u.base NOT IN (TABLE checked_in)
     OR u.queue IN (SELECT unnest(ARRAY[s.queue, split_part(s.queue, ''/tenant='', 1)]) FROM @alkstore@.queue_stats s WHERE s.processing > 0));
+
+-- _held_by_keys lists the queues in which a claim would find no job, although some look ready: each is behind another job of its
+-- serial_key, and no claim has blocked it yet (queue/keys.sql). Doctor and the Python worker read it, because more handlers would
+-- not help there, so keep its name and column.
+--
+-- Each ORDER BY and LIMIT selects an index, so that only the queue''s own jobs are read, up to the first that can start. The limit is
+-- NULL, but the planner cannot see that. Nor can it see the length of the array, so many queues do not trigger JIT compilation.
+CREATE OR REPLACE VIEW @alkstore@._held_by_keys AS
+SELECT k.queue
+FROM
+  unnest(ARRAY(SELECT DISTINCT k.queue FROM @alkstore@._keyed_job k WHERE k.serial_key IS NOT NULL AND k.turn = 1)) k (queue),
+  (SELECT @alkstore@._now() AS now) clock
+WHERE (
+  SELECT true
+  FROM (
+    (SELECT j.id, j.serial_key, j.expires_at FROM @alkstore@._job j
+     WHERE j.queue = k.queue AND j.ready ORDER BY -j.priority, j.run_at, j.id LIMIT (SELECT NULL::bigint))
+    UNION ALL
+    (SELECT j.id, j.serial_key, j.expires_at FROM @alkstore@._job j
+     WHERE j.queue = k.queue AND NOT j.ready AND j.due_at <= clock.now ORDER BY j.due_at LIMIT (SELECT NULL::bigint))) j
+  WHERE (j.expires_at < clock.now) IS NOT TRUE AND (j.serial_key IS NULL OR j.id = (
+    SELECT h.job_id FROM @alkstore@._keyed_job h
+    WHERE h.queue = k.queue AND h.serial_key = j.serial_key AND h.turn < 2
+    ORDER BY h.turn, h.job_id
+    LIMIT 1))
+  LIMIT 1) IS NULL;
 
 -- Checks the version of an extension''s dump when it is restored, and keeps the roles'' grants in such dumps. A plain installation
 -- has these objects too, but does not need them, because its dumps contain all of its definitions.
@@ -13711,7 +13777,11 @@ WHERE f.place <= 5 GROUP BY f.base, f.total;
 -- The finding about silent workers, for ../doctor.sql. It cannot be part of _doctor_claims: Citus has copied that view to its nodes,
 -- where _activity does not exist.
 CREATE OR REPLACE VIEW @alkstore@._doctor_workers AS
-WITH clock AS (SELECT @alkstore@._now() AS now),
+-- After a restart of the server, the workers need time to reconnect. `clock` then has no row, so nothing is reported.
+WITH clock AS (
+  SELECT c.now FROM (SELECT @alkstore@._now() AS now) c
+  WHERE c.now - date_trunc(''second'', pg_postmaster_start_time()) NOT BETWEEN ''0 s'' AND ''45 s''
+),
 claim AS MATERIALIZED (
   SELECT j.worker_id, j.claimed_at, j.claim_expires_at, j.visibility_timeout_s / 2 * interval ''1 second'' AS half_lease
   FROM @alkstore@._job j
@@ -14103,6 +14173,7 @@ command AS NOT MATERIALIZED (
   FROM (SELECT w.base AS queue, max(w.job_id) AS job_id, bool_or(w.queue <> w.base) AS has_tenants FROM work w GROUP BY w.base) w
 ),
 held AS MATERIALIZED (TABLE @alkstore@._held_queues),
+held_by_keys AS MATERIALIZED (TABLE @alkstore@._held_by_keys),
 -- The queues and tenants whose jobs the base queue''s limit holds.
 sharing AS (
   SELECT w.queue, h.shared FROM work w JOIN held h ON h.queue = w.base AND w.queue <> w.base || ''/tenant=__alkstore_notices''
@@ -14122,7 +14193,7 @@ backlog AS (
       ELSE ''no worker''
     END AS state
   FROM live l LEFT JOIN @alkstore@._paused_queue paused ON paused.queue = split_part(l.queue, ''/tenant='', 1)
-  WHERE l.claimable > 0
+  WHERE l.claimable > 0 AND l.queue NOT IN (TABLE held_by_keys)
 ),
 -- The queues that have a worker. `busy` is optional and up to ten seconds old, so an idle worker must also have no claims.
 -- `first_claim` has the time and the job of their oldest claim, if all of their handlers are busy.
@@ -14134,12 +14205,17 @@ served AS (
   LEFT JOIN (SELECT k.busy_worker, min(k.first_claim) AS first_claim FROM work k GROUP BY 1) k ON k.busy_worker = w.worker_id
   GROUP BY w.queue
 ),
+-- The time and the job of the oldest claim of each queue, and of each base queue together with its tenants.
+oldest AS (
+  SELECT q.queue, min(w.first_claim) AS first_claim FROM work w, unnest(ARRAY[w.queue, w.base]) q (queue) GROUP BY q.queue
+),
 behind AS (
   SELECT DISTINCT ON (b.base, b.state)
     b.queue, b.since, c.now - b.since AS waits, b.has_tenants, b.claimable, b.state = ''held by limit shared'' AS shared,
+    b.has_tenants AND b.base NOT IN (SELECT w.base FROM work w WHERE w.processing > 0 AND w.queue <> w.base) AS may_skip_tenants,
     s.queue IS NOT NULL AS is_served, s.has_idle,
-    ''; all handlers (--concurrency) are busy, and job '' || s.first_claim[2] || '' has run the longest, for ''
-      || date_part(''epoch'', c.now)::bigint - s.first_claim[1] || '' s'' AS all_busy,
+    ''; all handlers (--concurrency) are busy, and '' || longest.text AS all_busy,
+    CASE WHEN longest.run_s >= 120 THEN ''; '' || longest.text END AS slow_job,
     replace(replace(b.state, '' tenant'', ''''), '' shared'', '''') AS finding,
     b.claimable || CASE b.claimable WHEN 1 THEN '' job is'' ELSE '' jobs are'' END || '' ready to run'' AS detail
   FROM (
@@ -14147,13 +14223,20 @@ behind AS (
       b.base, b.state, CASE WHEN b.state IN (''paused tenant'', ''held by limit tenant'') THEN b.queue ELSE b.base END AS queue,
       min(b.since) AS since, sum(b.claimable) AS claimable, bool_or(b.queue <> b.base) AS has_tenants
     FROM backlog b GROUP BY 1, 2, 3) b
-  LEFT JOIN served s ON s.queue = b.base, clock c
+  LEFT JOIN served s ON s.queue = b.base
+  LEFT JOIN oldest o ON o.queue = b.queue, clock c,
+  LATERAL (
+    SELECT k.run_s, ''job '' || k.first_claim[2] || '' has run the longest, for ''
+      || CASE WHEN k.run_s < 120 THEN k.run_s || '' seconds'' ELSE k.run_s / 60 || '' minutes'' END AS text
+    FROM (
+      SELECT k.first_claim, date_part(''epoch'', c.now)::bigint - k.first_claim[1] AS run_s
+      FROM (SELECT CASE b.state WHEN ''falls behind'' THEN s.first_claim ELSE o.first_claim END AS first_claim) k) k) longest
   WHERE b.since < c.now - CASE WHEN b.state = ''falls behind'' AND s.first_claim IS NOT NULL THEN interval ''45 s'' ELSE ''1 minute'' END
   ORDER BY b.base, b.state, b.since, b.queue
 ),
 -- The tenant that has most of the backlog of a queue that falls behind. The other tenants still get their turns.
 flood AS (
-  SELECT t.queue, t.base, t.since, t.claimable, b.claimable AS total, b.all_busy
+  SELECT t.queue, t.base, t.since, t.claimable, b.claimable AS total, b.all_busy, b.may_skip_tenants
   FROM behind b JOIN backlog t ON t.base = b.queue AND t.state = b.finding, clock c
   WHERE b.finding = ''falls behind'' AND t.queue NOT IN (t.base, t.base || ''/tenant=__alkstore_notices'')
     AND t.claimable >= greatest(100, 0.75 * b.claimable) AND t.since < c.now - interval ''5 minutes''
@@ -14206,10 +14289,12 @@ needs_children AS MATERIALIZED (
 )
 -- Check-ins are optional. If no worker has ever checked in for the queue, one may still be running, so this is only a warning.
 SELECT
-  CASE WHEN b.queue IN (SELECT a.queue FROM @alkstore@._activity a) THEN ''critical'' ELSE ''warning'' END AS severity,
-  b.finding, b.queue AS subject, b.since, ''without a worker: '' || b.detail AS detail,
+  CASE WHEN b.had_worker THEN ''critical'' ELSE ''warning'' END AS severity,
+  b.finding, b.queue AS subject, b.since, ''behind, and has no worker: '' || b.detail AS detail,
   ''-- start a worker:  '' || (SELECT m.text FROM command m WHERE m.queue = b.queue) AS remedy
-FROM behind b WHERE b.finding = ''no worker''
+FROM (SELECT b.*, b.queue IN (SELECT a.queue FROM @alkstore@._activity a) AS had_worker FROM behind b WHERE b.finding = ''no worker'') b, clock c
+-- After a restart of the server, the workers need time to reconnect and check in.
+WHERE NOT (b.had_worker AND c.now - date_trunc(''second'', pg_postmaster_start_time()) BETWEEN ''0 s'' AND ''45 s'')
 UNION ALL
 SELECT
   CASE WHEN b.waits > interval ''5 minutes'' THEN ''warning'' ELSE ''notice'' END, b.finding, b.queue, b.since,
@@ -14217,7 +14302,7 @@ SELECT
   ''SELECT * FROM \x251\x24s.activity WHERE queue = \x252\x24s ORDER BY minute DESC LIMIT 60;  -- ''
     || CASE WHEN b.has_idle THEN ''a worker is idle, so read its log, and look for an open transaction that has locked these jobs''
       ELSE ''raise --concurrency, add workers, or make the handler faster'' END
-    || CASE WHEN b.has_tenants THEN ''; to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants'' ELSE '''' END
+    || CASE WHEN b.may_skip_tenants THEN ''; to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants'' ELSE '''' END
 FROM behind b
 WHERE b.finding = ''falls behind'' AND (b.has_idle OR b.all_busy IS NOT NULL OR b.waits > interval ''5 minutes'')
   AND b.queue NOT IN (SELECT f.base FROM flood f)
@@ -14228,8 +14313,8 @@ SELECT
     SELECT '', within its limit of '' || l.rate || '' per '' || l.per_s || '' s'' FROM @alkstore@.limits l
     WHERE l.queue IN (f.queue, f.base || ''/tenant='') ORDER BY l.queue DESC LIMIT 1), '''') || coalesce(f.all_busy, ''''),
   ''SELECT task, count(*) FROM \x251\x24s.live_job_details WHERE full_queue = \x252\x24s GROUP BY task;  -- ''
-    || CASE WHEN f.base IN (SELECT w.base FROM work w WHERE w.processing > 0 AND w.queue <> w.base) THEN ''''
-      ELSE ''to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants; otherwise '' END
+    || CASE WHEN f.may_skip_tenants
+      THEN ''to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants; otherwise '' ELSE '''' END
     || ''limit this tenant with alkstore limit, or pause it: SELECT \x251\x24s.pause(\x252\x24s);''
 FROM flood f
 UNION ALL
@@ -14238,7 +14323,7 @@ SELECT
   CASE WHEN b.shared THEN ''held by its shared limit of '' ELSE ''held by its limit of '' END
     || concat_ws('' and '', h.concurrency || '' at once'', h.rate || '' per '' || CASE h.per_s
       WHEN 1 THEN ''second'' WHEN 60 THEN ''minute'' WHEN 3600 THEN ''hour'' WHEN 86400 THEN ''day'' ELSE h.per_s || '' seconds'' END)
-    || '': '' || b.detail,
+    || '': '' || b.detail || coalesce(CASE WHEN h.concurrency IS NOT NULL THEN b.slow_job END, ''''),
   ''SELECT * FROM \x251\x24s.'' || CASE WHEN b.shared THEN ''shared_limits'' WHEN b.has_tenants THEN ''limit_usage'' ELSE ''limits'' END
     || '' WHERE queue = \x252\x24s;  -- to raise the limit, for example: SELECT \x251\x24s.''
     || CASE WHEN b.shared THEN ''set_shared_limit'' ELSE ''set_limit'' END || ''(\x252\x24s''
@@ -16142,7 +16227,8 @@ BEGIN
       (''{0, 32, 0}'', ''SELECT ON'', ''_channel_secret'', ''{_job_id_seq}''),
       (''{0, 32, 0}'', ''SELECT ON'', ''_origin'', ''{_job_id_seq}''),
       (''{0, 32, 0}'', ''SELECT ON'', ''_two_phase'', ''{_job}''),
-      (''{0, 32, 0}'', ''SELECT ON'', ''_jobs_by_stand_in'', ''{jobs}'')
+      (''{0, 32, 0}'', ''SELECT ON'', ''_jobs_by_stand_in'', ''{jobs}''),
+      (''{0, 34, 0}'', ''SELECT ON'', ''_held_by_keys'', ''{claim}'')
       -- End of generated lines
     ) n (since, privilege, item, held) ON g.name = ANY (n.held::text[])
     WHERE g.privilege IN (''SELECT'', ''EXECUTE'') AND current_setting(''alkstore.upgrade_from'')::int[] < n.since::int[]

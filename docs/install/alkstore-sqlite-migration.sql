@@ -1855,8 +1855,8 @@ BEGIN
     AND (SELECT has_backlog FROM __alkstore_backlog_of WHERE queues = json_array(NEW.queue));
 END;
 --> statement-breakpoint
-CREATE VIEW IF NOT EXISTS __alkstore_allowance(queue, jobs) AS
-SELECT l.queue, min(
+CREATE VIEW IF NOT EXISTS __alkstore_allowance(queue, reserved, jobs) AS
+SELECT l.queue, iif(l.rate IS NULL, l.concurrency / 2, 2147483647), min(
   coalesce(l.concurrency - (
     SELECT count(*) FROM json_each(l.held) h
     WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) >= c.now), 2147483647),
@@ -2045,9 +2045,9 @@ CREATE TRIGGER IF NOT EXISTS __alkstore_offer_limited INSTEAD OF INSERT ON __alk
 WHEN coalesce(NEW.instance, NEW.request) IS NULL
   AND (instr(NEW.queue, '/tenant=') OR EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
 BEGIN
-  INSERT INTO __alkstore_offer_allowed(queue, worker_id, n, capacity, idle, keys_may_wait, room, shared)
-  VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.keys_may_wait, NEW.capacity, (
-    SELECT max(0, min(NEW.n, NEW.capacity, jobs)) FROM __alkstore_allowance
+  INSERT INTO __alkstore_offer_allowed(queue, worker_id, n, capacity, idle, keys_may_wait, shared)
+  VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.keys_may_wait, (
+    SELECT max(0, min(NEW.n, jobs, iif(NEW.n > NEW.capacity, max(NEW.capacity, jobs - reserved), NEW.n))) FROM __alkstore_allowance
     WHERE queue = iif(substr(NEW.queue, instr(NEW.queue, '/tenant=')) = '/tenant=__alkstore_notices', NULL,
       substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1))));
 END;
@@ -2059,13 +2059,13 @@ BEGIN
   VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.keys_may_wait, NEW.instance, NEW.request);
 END;
 --> statement-breakpoint
-CREATE VIEW IF NOT EXISTS __alkstore_offer_allowed(queue, worker_id, n, capacity, idle, keys_may_wait, shared, room) AS
-SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+CREATE VIEW IF NOT EXISTS __alkstore_offer_allowed(queue, worker_id, n, capacity, idle, keys_may_wait, shared) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 --> statement-breakpoint
 CREATE TRIGGER IF NOT EXISTS __alkstore_offer_allowed_call INSTEAD OF INSERT ON __alkstore_offer_allowed
 BEGIN
   INSERT INTO __alkstore_inherit_limit VALUES (NEW.queue, coalesce(NEW.shared, NEW.n));
-  INSERT INTO __alkstore_claim_fitting(queue, worker_id, n, allowed, shared, room, capacity, idle, keys_may_wait, now)
+  INSERT INTO __alkstore_claim_fitting(queue, worker_id, n, allowed, shared, has_rate, capacity, idle, keys_may_wait, now)
   VALUES (
     NEW.queue, NEW.worker_id,
     CASE
@@ -2079,9 +2079,14 @@ BEGIN
       THEN 0
       ELSE NEW.n
     END,
-    coalesce(
-      (SELECT max(0, min(coalesce(NEW.shared, NEW.n), NEW.room, jobs)) FROM __alkstore_allowance WHERE queue = NEW.queue), min(NEW.shared, NEW.room)),
-    NEW.shared, NEW.room, NEW.capacity, NEW.idle, NEW.keys_may_wait, (SELECT now FROM __alkstore_clock));
+    coalesce((
+      SELECT max(0, min(coalesce(NEW.shared, NEW.n), jobs, iif(NEW.n > NEW.capacity, max(NEW.capacity, jobs - reserved), NEW.n)))
+      FROM __alkstore_allowance WHERE queue = NEW.queue), NEW.shared),
+    NEW.shared,
+    NEW.n > NEW.capacity AND EXISTS (
+      SELECT 1 FROM __alkstore_queue_limit
+      WHERE rate AND (queue = NEW.queue OR NEW.shared AND queue = substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1))),
+    NEW.capacity, NEW.idle, NEW.keys_may_wait, (SELECT now FROM __alkstore_clock));
 END;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS __alkstore_offer_once(queue, worker_id, n, capacity, idle, keys_may_wait, instance, request, takes_turns) AS
@@ -2119,7 +2124,7 @@ SELECT
 FROM __alkstore_job_2 j INDEXED BY __alkstore_job_2_ready
 WHERE ready = 1;
 --> statement-breakpoint
-CREATE VIEW IF NOT EXISTS __alkstore_claim_fitting(queue, worker_id, n, allowed, shared, room, capacity, idle, keys_may_wait, now) AS
+CREATE VIEW IF NOT EXISTS __alkstore_claim_fitting(queue, worker_id, n, allowed, shared, has_rate, capacity, idle, keys_may_wait, now) AS
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 --> statement-breakpoint
 CREATE TRIGGER IF NOT EXISTS __alkstore_claim_fitting_call INSTEAD OF INSERT ON __alkstore_claim_fitting
@@ -2156,12 +2161,16 @@ BEGIN
     ELSE coalesce(NEW.allowed, NEW.n)
   END;
 
-  -- If the claim took fewer jobs than it could have, the next claimable job is the one that did not fit.
+  -- If the claim took fewer jobs than it could have, the next claimable job is the one that did not fit. A claim that gets jobs
+  -- before it reaches the reserved slots reports the limit, so that alkstore_claim_next continues with other tenants.
   INSERT INTO __alkstore_set_claim_stop
   VALUES ((
     SELECT CASE
       WHEN taken >= NEW.n THEN NULL
-      WHEN taken = NEW.allowed THEN iif(taken = NEW.shared AND taken < NEW.room, 'shared_limit', iif(taken = NEW.room, 'capacity', 'limit'))
+      WHEN taken = NEW.allowed THEN CASE
+        WHEN taken = NEW.capacity AND (taken = 0 OR NEW.has_rate) THEN 'capacity'
+        WHEN taken = NEW.shared THEN 'shared_limit'
+        ELSE 'limit' END
       WHEN taken = 1 AND (SELECT alone FROM alkstore_claimed_brief) THEN NULL
       ELSE (
         SELECT iif(alone, 'alone', 'capacity') FROM __alkstore_claimable
@@ -3510,10 +3519,10 @@ BEGIN
       iif(prefetch >= 32 /* large_prefetch */ AND allowance IS NULL, prefetch / 4, 1) AS turn_size
     FROM (
       SELECT
-        NEW.n - count(job_id) AS missing,
+        NEW.n - taken AS missing,
         NEW.n - NEW.capacity AS prefetch,
-        (SELECT jobs FROM __alkstore_allowance WHERE queue = NEW.shared) AS allowance
-      FROM __alkstore_gathered))
+        (SELECT min(jobs, max(NEW.capacity - taken, jobs - reserved)) FROM __alkstore_allowance WHERE queue = NEW.shared) AS allowance
+      FROM (SELECT count(job_id) AS taken FROM __alkstore_gathered)))
   LEFT JOIN __alkstore_turn ON queue = NEW.queue;
 END;
 --> statement-breakpoint
@@ -3568,6 +3577,9 @@ BEGIN
 
   -- 2. Set the reason that stays if no queue is open.
   INSERT INTO __alkstore_set_claim_stop VALUES (CASE
+    WHEN NEW.wanted <= 0 AND (  -- as in __alkstore_claim_fitting
+      SELECT count(job_id) = NEW.capacity AND (NEW.capacity = 0 OR (SELECT rate FROM __alkstore_queue_limit WHERE queue = NEW.shared))
+      FROM __alkstore_gathered) THEN 'capacity'
     WHEN NEW.wanted <= 0 THEN iif(
       EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE ready = 1 AND queue >= NEW.shared || '/tenant=' AND queue < NEW.shared || '/tenant>')
         OR EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE ready = 0 AND queue >= NEW.shared || '/tenant=' AND queue < NEW.shared || '/tenant>'),
@@ -3619,18 +3631,12 @@ WHEN NOT EXISTS (SELECT 1 FROM __alkstore_claim_stop WHERE reason IN ('capacity'
 BEGIN
   -- 1. Claim with the capacity that the earlier shares have left.
   INSERT INTO __alkstore_inherit_limit(queue, n) VALUES (NEW.name, 1);
-  INSERT INTO __alkstore_offer_allowed(queue, worker_id, n, keys_may_wait, capacity, idle, shared, room)
+  INSERT INTO __alkstore_offer_allowed(queue, worker_id, n, keys_may_wait, capacity, idle, shared)
   SELECT
     NEW.name, NEW.worker_id, NEW.n, NEW.keys_may_wait,
     max(0, NEW.capacity - count(job_id)),
     NEW.idle AND count(job_id) = 0,
-    (SELECT NEW.n FROM __alkstore_queue_limit WHERE queue = NEW.shared),  -- the pass is within the shared allowance
-    -- Only a rate keeps limited jobs within the capacity.
-    iif(
-      (SELECT rate FROM __alkstore_queue_limit WHERE queue = NEW.name) IS NOT NULL
-        OR (SELECT rate FROM __alkstore_queue_limit WHERE queue = NEW.shared) IS NOT NULL,
-      max(0, NEW.capacity - count(job_id)),
-      NEW.n)
+    (SELECT NEW.n FROM __alkstore_queue_limit WHERE queue = NEW.shared)  -- the pass is within the shared allowance
   FROM __alkstore_gathered;
 
   -- 2. A queue whose first job does not fit keeps its turn. A job that runs alone ends the call.
@@ -5667,7 +5673,9 @@ LEFT JOIN staff w ON w.queue = u.queue
 LEFT JOIN staff b ON b.queue = u.base AND u.base <> u.queue
 WHERE l.is_lowest AND (
     u.has_backlog AND (u.slots_in_use >= l.concurrency OR w.handlers >= l.concurrency OR b.idle + u.slots_in_use >= l.concurrency)
-    OR w.handlers >= l.concurrency AND u.queue IN (SELECT t.queue FROM alkstore_queue_totals t WHERE t.ready > 0 AND NOT t.paused))
+    OR w.handlers >= l.concurrency AND u.queue NOT IN (SELECT queue FROM __alkstore_paused_queue) AND u.queue IN (
+      SELECT queue FROM alkstore_tenant_stats
+      WHERE ready AND NOT paused AND tenant_queue NOT IN (SELECT queue FROM alkstore_limit_usage WHERE held_by NOTNULL)))
   OR l.is_slowest AND u.held_by = 'rate' AND (
     w.queue IS NOT NULL OR b.queue IS NOT NULL
     OR u.base NOT IN (SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) FROM alkstore_activity)
@@ -5949,7 +5957,7 @@ SELECT
   END,
   finding, queue, since,
   CASE finding
-    WHEN 'no worker' THEN 'without a worker'
+    WHEN 'no worker' THEN 'behind, and has no worker'
     WHEN 'paused' THEN 'waiting in a paused queue'
     WHEN 'held by limit' THEN
       iif(shared, 'held by its shared limit of ', 'held by its limit of ')
@@ -5962,17 +5970,22 @@ SELECT
       jobs || iif(jobs = 1, ' job is', ' jobs are'))
     || ' ready to run' || iif(finding = 'flooding tenant' AND rate, ', within its limit of ' || rate || ' per ' || per_s || ' s', '')
     || iif(finding IN ('falls behind', 'flooding tenant') AND longest_job,
-      '; all handlers (--concurrency) are busy, and job ' || longest_job || ' has run the longest, for ' || (now - claimed_at) || ' s', ''),
+      '; all handlers (--concurrency) are busy, and job ' || longest_job || ' has run the longest, for '
+        || iif(now - claimed_at < 120, (now - claimed_at) || ' seconds', ((now - claimed_at) / 60) || ' minutes'), '')
+    || coalesce((
+      SELECT '; job ' || job_id || ' has run the longest, for ' || ((now - since) / 60) || ' minutes' FROM work w
+      WHERE finding = 'held by limit' AND concurrency AND behind.queue IN (queue, base) AND condition = 'processing' AND now - since >= 120
+      ORDER BY since, job_id), ''),
   CASE finding
     WHEN 'no worker' THEN '-- start a worker:  ' || (SELECT m.line FROM command m WHERE m.queue = behind.queue)
     WHEN 'paused' THEN 'INSERT INTO alkstore_resume(queue) VALUES (%quoted);'
     WHEN 'falls behind' THEN
       'SELECT * FROM alkstore_activity WHERE queue = %quoted ORDER BY minute DESC LIMIT 60;  -- '
         || iif(has_idle, 'a worker is idle, so read its log', 'raise --concurrency, add workers, or make the handler faster')
-        || iif(has_tenants, '; ' || tenants_hint, '')
+        || coalesce('; ' || tenants_hint, '')
     WHEN 'flooding tenant' THEN
       'SELECT task, count(*) FROM alkstore_live_job_details WHERE full_queue = %quoted GROUP BY task;  -- '
-        || iif(base IN (SELECT base FROM work WHERE condition = 'processing' AND queue <> base), '', tenants_hint || '; otherwise ')
+        || coalesce(tenants_hint || '; otherwise ', '')
         || 'limit this tenant with alkstore limit, or pause it: INSERT INTO alkstore_pause(queue) VALUES (%quoted);'
     WHEN 'held by limit' THEN
       'SELECT * FROM ' || iif(shared, 'alkstore_shared_limits', iif(has_tenants, 'alkstore_limit_usage', 'alkstore_limits'))
@@ -5983,7 +5996,8 @@ SELECT
 FROM (
   SELECT
     b.*, concurrency, rate, iif(rate IS NULL, NULL, per_s) AS per_s,
-    'to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants' AS tenants_hint
+    iif(has_tenants AND base NOT IN (SELECT base FROM work WHERE condition = 'processing' AND queue <> base),
+      'to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants', NULL) AS tenants_hint
   FROM behind b LEFT JOIN __alkstore_queue_limit l ON l.queue = CASE
     WHEN shared THEN '__alkstore_shared_' || b.queue
     WHEN '__alkstore_plain_' || b.queue IN (SELECT queue FROM __alkstore_queue_limit) THEN '__alkstore_plain_' || b.queue

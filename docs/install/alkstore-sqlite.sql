@@ -2168,9 +2168,10 @@ BEGIN
 END;
 
 -- How many jobs each limited queue may deliver now, which is negative if a lowered limit is exceeded. The rate allows each job whose
--- first tick falls within this second. Ticks before this second are lost, so there is no burst.
-CREATE VIEW IF NOT EXISTS __alkstore_allowance(queue, jobs) AS
-SELECT l.queue, min(
+-- first tick falls within this second. Ticks before this second are lost, so there is no burst. A prefetch must leave `reserved` of
+-- these jobs: all under a rate, and otherwise half of the slots, which other workers can then use if this one is killed.
+CREATE VIEW IF NOT EXISTS __alkstore_allowance(queue, reserved, jobs) AS
+SELECT l.queue, iif(l.rate IS NULL, l.concurrency / 2, 2147483647), min(
   coalesce(l.concurrency - (
     SELECT count(*) FROM json_each(l.held) h
     WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) >= c.now), 2147483647),
@@ -2344,8 +2345,9 @@ END;
 -- This call is specialized. Most workers use `alkstore_claim_next`, which also serves tenants.
 --
 -- - `queue`, `worker_id`, `n`, `outbox`: the same as in `alkstore_claim`.
--- - `capacity`: how many jobs the worker can start now. Jobs that have a `serial_key` or one attempt left, or whose queue
---   has a limit, are claimed only among the first `capacity` jobs. Default: `n`.
+-- - `capacity`: how many jobs the worker can start now. Jobs that have a `serial_key`, one attempt left or a rate limit
+--   are claimed only among the first `capacity` jobs. Further jobs under a concurrency limit are claimed only while half
+--   of its slots stay free. Default: `n`.
 -- - `idle`: whether the worker has no other jobs. Only then does it get a job that must run `alone`. Default: 1.
 -- - `instance`, `request`: an optional name for this call, which `alkstore_find_claims` takes if the reply is lost.
 --   `instance` is a random text that no other worker uses, and `request` a number that grows with each call.
@@ -2427,9 +2429,9 @@ CREATE TRIGGER IF NOT EXISTS __alkstore_offer_limited INSTEAD OF INSERT ON __alk
 WHEN coalesce(NEW.instance, NEW.request) IS NULL
   AND (instr(NEW.queue, '/tenant=') OR EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
 BEGIN
-  INSERT INTO __alkstore_offer_allowed(queue, worker_id, n, capacity, idle, keys_may_wait, room, shared)
-  VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.keys_may_wait, NEW.capacity, (
-    SELECT max(0, min(NEW.n, NEW.capacity, jobs)) FROM __alkstore_allowance
+  INSERT INTO __alkstore_offer_allowed(queue, worker_id, n, capacity, idle, keys_may_wait, shared)
+  VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.keys_may_wait, (
+    SELECT max(0, min(NEW.n, jobs, iif(NEW.n > NEW.capacity, max(NEW.capacity, jobs - reserved), NEW.n))) FROM __alkstore_allowance
     WHERE queue = iif(substr(NEW.queue, instr(NEW.queue, '/tenant=')) = '/tenant=__alkstore_notices', NULL,
       substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1))));
 END;
@@ -2441,16 +2443,15 @@ BEGIN
   VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.keys_may_wait, NEW.instance, NEW.request);
 END;
 
--- No job of a limited queue may wait for a handler, so `room` lowers n there, like the limits themselves. It is the capacity,
--- except in alkstore_claim_next. `shared` is what the
--- shared limit leaves of n, or NULL without one. A claim that it holds back does not copy the limits of a prefix.
-CREATE VIEW IF NOT EXISTS __alkstore_offer_allowed(queue, worker_id, n, capacity, idle, keys_may_wait, shared, room) AS
-SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+-- Lowers n to what the queue's own limit allows. `shared` is what the shared limit leaves of n, or NULL without one. A claim that
+-- it holds back does not copy the limits of a prefix. Each use of `jobs` counts the slots, so only a prefetch has a second one.
+CREATE VIEW IF NOT EXISTS __alkstore_offer_allowed(queue, worker_id, n, capacity, idle, keys_may_wait, shared) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_offer_allowed_call INSTEAD OF INSERT ON __alkstore_offer_allowed
 BEGIN
   INSERT INTO __alkstore_inherit_limit VALUES (NEW.queue, coalesce(NEW.shared, NEW.n));
-  INSERT INTO __alkstore_claim_fitting(queue, worker_id, n, allowed, shared, room, capacity, idle, keys_may_wait, now)
+  INSERT INTO __alkstore_claim_fitting(queue, worker_id, n, allowed, shared, has_rate, capacity, idle, keys_may_wait, now)
   VALUES (
     NEW.queue, NEW.worker_id,
     CASE
@@ -2464,9 +2465,14 @@ BEGIN
       THEN 0
       ELSE NEW.n
     END,
-    coalesce(
-      (SELECT max(0, min(coalesce(NEW.shared, NEW.n), NEW.room, jobs)) FROM __alkstore_allowance WHERE queue = NEW.queue), min(NEW.shared, NEW.room)),
-    NEW.shared, NEW.room, NEW.capacity, NEW.idle, NEW.keys_may_wait, (SELECT now FROM __alkstore_clock));
+    coalesce((
+      SELECT max(0, min(coalesce(NEW.shared, NEW.n), jobs, iif(NEW.n > NEW.capacity, max(NEW.capacity, jobs - reserved), NEW.n)))
+      FROM __alkstore_allowance WHERE queue = NEW.queue), NEW.shared),
+    NEW.shared,
+    NEW.n > NEW.capacity AND EXISTS (
+      SELECT 1 FROM __alkstore_queue_limit
+      WHERE rate AND (queue = NEW.queue OR NEW.shared AND queue = substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1))),
+    NEW.capacity, NEW.idle, NEW.keys_may_wait, (SELECT now FROM __alkstore_clock));
 END;
 
 -- Claims unless the request has a receipt or a later one has, and leaves a receipt (find_claims.sql). alkstore_claim_next sets
@@ -2509,7 +2515,7 @@ WHERE ready = 1;
 
 -- Takes up to n jobs, or up to `allowed` on a limited queue, and stops before the first that does not fit. Numbering the jobs is slow,
 -- so it is done only if a cheaper search has found one that may not fit. claim.sql explains the conditions on due_at and expires_at.
-CREATE VIEW IF NOT EXISTS __alkstore_claim_fitting(queue, worker_id, n, allowed, shared, room, capacity, idle, keys_may_wait, now) AS
+CREATE VIEW IF NOT EXISTS __alkstore_claim_fitting(queue, worker_id, n, allowed, shared, has_rate, capacity, idle, keys_may_wait, now) AS
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_claim_fitting_call INSTEAD OF INSERT ON __alkstore_claim_fitting
@@ -2546,12 +2552,16 @@ BEGIN
     ELSE coalesce(NEW.allowed, NEW.n)
   END;
 
-  -- If the claim took fewer jobs than it could have, the next claimable job is the one that did not fit.
+  -- If the claim took fewer jobs than it could have, the next claimable job is the one that did not fit. A claim that gets jobs
+  -- before it reaches the reserved slots reports the limit, so that alkstore_claim_next continues with other tenants.
   INSERT INTO __alkstore_set_claim_stop
   VALUES ((
     SELECT CASE
       WHEN taken >= NEW.n THEN NULL
-      WHEN taken = NEW.allowed THEN iif(taken = NEW.shared AND taken < NEW.room, 'shared_limit', iif(taken = NEW.room, 'capacity', 'limit'))
+      WHEN taken = NEW.allowed THEN CASE
+        WHEN taken = NEW.capacity AND (taken = 0 OR NEW.has_rate) THEN 'capacity'
+        WHEN taken = NEW.shared THEN 'shared_limit'
+        ELSE 'limit' END
       WHEN taken = 1 AND (SELECT alone FROM alkstore_claimed_brief) THEN NULL
       ELSE (
         SELECT iif(alone, 'alone', 'capacity') FROM __alkstore_claimable
@@ -2571,8 +2581,7 @@ END;
 -- This call is specialized. Most workers use `alkstore_claim_next`, which has the option `prefetch_keys`.
 --
 -- - `queue`, `worker_id`, `n`, `idle`, `instance`, `request`, `outbox`: the same as in `alkstore_claim_with_capacity`.
--- - `capacity`: how many jobs the worker can start now. Jobs that have one attempt left, or whose queue has a limit, are
---   claimed only among the first `capacity` jobs. Default: `n`.
+-- - `capacity`: how many jobs the worker can start now. It still bounds jobs with one attempt left or a limit. Default: `n`.
 --
 -- Read the jobs as after `alkstore_claim`, and the reason for a short batch from `alkstore_claim_stop`.
 --
@@ -4420,7 +4429,8 @@ END;
 --
 -- - `queue`, `worker_id`, `n`, `idle`, `instance`, `request`: the same as in `alkstore_claim_with_capacity`.
 -- - `capacity`: how many jobs the worker can start now. Jobs that have a `serial_key`, one attempt left or a rate limit
---   are claimed only among the first `capacity` jobs. Default: `n`.
+--   are claimed only among the first `capacity` jobs. Further jobs under a concurrency limit are claimed only while half
+--   of its slots stay free. Default: `n`.
 -- - `prefetch_keys`: whether jobs with a `serial_key` may exceed the capacity. Default: 0.
 --
 -- Read the jobs as after `alkstore_claim`, and the reason for a short batch from `alkstore_claim_stop`. After `more`,
@@ -4530,10 +4540,10 @@ BEGIN
       iif(prefetch >= 32 /* large_prefetch */ AND allowance IS NULL, prefetch / 4, 1) AS turn_size
     FROM (
       SELECT
-        NEW.n - count(job_id) AS missing,
+        NEW.n - taken AS missing,
         NEW.n - NEW.capacity AS prefetch,
-        (SELECT jobs FROM __alkstore_allowance WHERE queue = NEW.shared) AS allowance
-      FROM __alkstore_gathered))
+        (SELECT min(jobs, max(NEW.capacity - taken, jobs - reserved)) FROM __alkstore_allowance WHERE queue = NEW.shared) AS allowance
+      FROM (SELECT count(job_id) AS taken FROM __alkstore_gathered)))
   LEFT JOIN __alkstore_turn ON queue = NEW.queue;
 END;
 
@@ -4596,6 +4606,9 @@ BEGIN
 
   -- 2. Set the reason that stays if no queue is open.
   INSERT INTO __alkstore_set_claim_stop VALUES (CASE
+    WHEN NEW.wanted <= 0 AND (  -- as in __alkstore_claim_fitting
+      SELECT count(job_id) = NEW.capacity AND (NEW.capacity = 0 OR (SELECT rate FROM __alkstore_queue_limit WHERE queue = NEW.shared))
+      FROM __alkstore_gathered) THEN 'capacity'
     WHEN NEW.wanted <= 0 THEN iif(
       EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE ready = 1 AND queue >= NEW.shared || '/tenant=' AND queue < NEW.shared || '/tenant>')
         OR EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE ready = 0 AND queue >= NEW.shared || '/tenant=' AND queue < NEW.shared || '/tenant>'),
@@ -4649,18 +4662,12 @@ WHEN NOT EXISTS (SELECT 1 FROM __alkstore_claim_stop WHERE reason IN ('capacity'
 BEGIN
   -- 1. Claim with the capacity that the earlier shares have left.
   INSERT INTO __alkstore_inherit_limit(queue, n) VALUES (NEW.name, 1);
-  INSERT INTO __alkstore_offer_allowed(queue, worker_id, n, keys_may_wait, capacity, idle, shared, room)
+  INSERT INTO __alkstore_offer_allowed(queue, worker_id, n, keys_may_wait, capacity, idle, shared)
   SELECT
     NEW.name, NEW.worker_id, NEW.n, NEW.keys_may_wait,
     max(0, NEW.capacity - count(job_id)),
     NEW.idle AND count(job_id) = 0,
-    (SELECT NEW.n FROM __alkstore_queue_limit WHERE queue = NEW.shared),  -- the pass is within the shared allowance
-    -- Only a rate keeps limited jobs within the capacity.
-    iif(
-      (SELECT rate FROM __alkstore_queue_limit WHERE queue = NEW.name) IS NOT NULL
-        OR (SELECT rate FROM __alkstore_queue_limit WHERE queue = NEW.shared) IS NOT NULL,
-      max(0, NEW.capacity - count(job_id)),
-      NEW.n)
+    (SELECT NEW.n FROM __alkstore_queue_limit WHERE queue = NEW.shared)  -- the pass is within the shared allowance
   FROM __alkstore_gathered;
 
   -- 2. A queue whose first job does not fit keeps its turn. A job that runs alone ends the call.
@@ -7644,7 +7651,7 @@ FROM (
 -- it, and so does the Python package for stats, metrics and the dashboard, so keep its name and columns.
 --
 -- - A slot is free for a moment after each ack. The concurrency therefore also counts as reached if the workers have enough
---   handlers to fill it, apart from those that are busy with other queues.
+--   handlers to fill it, apart from those that are busy with other queues, and some backlog is not held by its tenant's limit.
 -- - A rate can stay used up long after the last worker has stopped, so it counts only with a worker or a running job. If no worker
 --   has ever checked in, the claims that used it up are the only sign of a worker, and they suffice. The test for a running job
 --   comes last, because it reads all live jobs.
@@ -7670,7 +7677,9 @@ LEFT JOIN staff w ON w.queue = u.queue
 LEFT JOIN staff b ON b.queue = u.base AND u.base <> u.queue
 WHERE l.is_lowest AND (
     u.has_backlog AND (u.slots_in_use >= l.concurrency OR w.handlers >= l.concurrency OR b.idle + u.slots_in_use >= l.concurrency)
-    OR w.handlers >= l.concurrency AND u.queue IN (SELECT t.queue FROM alkstore_queue_totals t WHERE t.ready > 0 AND NOT t.paused))
+    OR w.handlers >= l.concurrency AND u.queue NOT IN (SELECT queue FROM __alkstore_paused_queue) AND u.queue IN (
+      SELECT queue FROM alkstore_tenant_stats
+      WHERE ready AND NOT paused AND tenant_queue NOT IN (SELECT queue FROM alkstore_limit_usage WHERE held_by NOTNULL)))
   OR l.is_slowest AND u.held_by = 'rate' AND (
     w.queue IS NOT NULL OR b.queue IS NOT NULL
     OR u.base NOT IN (SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) FROM alkstore_activity)
@@ -7913,6 +7922,7 @@ GROUP BY queue, condition;
 -- - `flood` marks the tenant that has most of the backlog of a queue that falls behind. The other tenants still get their turns.
 -- - `has_idle` is NULL for a queue without a worker. `busy` is optional and up to ten seconds old, so an idle worker must also have
 --   no claims. `longest_job` is the workers' oldest claim, if all of their handlers are busy. It comes from the row of the only min().
+--   For a queue that is held by its concurrency, the detail names the oldest of the queue's own claims instead.
 --
 -- `deadly job` and `long job` report only the worst job of each queue. Check-ins are optional, so a queue that has never had one may
 -- still have a worker, and its `no worker` is only a warning. `unswept` allows for a sweep once a minute.
@@ -7982,7 +7992,7 @@ SELECT
   END,
   finding, queue, since,
   CASE finding
-    WHEN 'no worker' THEN 'without a worker'
+    WHEN 'no worker' THEN 'behind, and has no worker'
     WHEN 'paused' THEN 'waiting in a paused queue'
     WHEN 'held by limit' THEN
       iif(shared, 'held by its shared limit of ', 'held by its limit of ')
@@ -7995,17 +8005,22 @@ SELECT
       jobs || iif(jobs = 1, ' job is', ' jobs are'))
     || ' ready to run' || iif(finding = 'flooding tenant' AND rate, ', within its limit of ' || rate || ' per ' || per_s || ' s', '')
     || iif(finding IN ('falls behind', 'flooding tenant') AND longest_job,
-      '; all handlers (--concurrency) are busy, and job ' || longest_job || ' has run the longest, for ' || (now - claimed_at) || ' s', ''),
+      '; all handlers (--concurrency) are busy, and job ' || longest_job || ' has run the longest, for '
+        || iif(now - claimed_at < 120, (now - claimed_at) || ' seconds', ((now - claimed_at) / 60) || ' minutes'), '')
+    || coalesce((
+      SELECT '; job ' || job_id || ' has run the longest, for ' || ((now - since) / 60) || ' minutes' FROM work w
+      WHERE finding = 'held by limit' AND concurrency AND behind.queue IN (queue, base) AND condition = 'processing' AND now - since >= 120
+      ORDER BY since, job_id), ''),
   CASE finding
     WHEN 'no worker' THEN '-- start a worker:  ' || (SELECT m.line FROM command m WHERE m.queue = behind.queue)
     WHEN 'paused' THEN 'INSERT INTO alkstore_resume(queue) VALUES (%quoted);'
     WHEN 'falls behind' THEN
       'SELECT * FROM alkstore_activity WHERE queue = %quoted ORDER BY minute DESC LIMIT 60;  -- '
         || iif(has_idle, 'a worker is idle, so read its log', 'raise --concurrency, add workers, or make the handler faster')
-        || iif(has_tenants, '; ' || tenants_hint, '')
+        || coalesce('; ' || tenants_hint, '')
     WHEN 'flooding tenant' THEN
       'SELECT task, count(*) FROM alkstore_live_job_details WHERE full_queue = %quoted GROUP BY task;  -- '
-        || iif(base IN (SELECT base FROM work WHERE condition = 'processing' AND queue <> base), '', tenants_hint || '; otherwise ')
+        || coalesce(tenants_hint || '; otherwise ', '')
         || 'limit this tenant with alkstore limit, or pause it: INSERT INTO alkstore_pause(queue) VALUES (%quoted);'
     WHEN 'held by limit' THEN
       'SELECT * FROM ' || iif(shared, 'alkstore_shared_limits', iif(has_tenants, 'alkstore_limit_usage', 'alkstore_limits'))
@@ -8016,7 +8031,8 @@ SELECT
 FROM (
   SELECT
     b.*, concurrency, rate, iif(rate IS NULL, NULL, per_s) AS per_s,
-    'to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants' AS tenants_hint
+    iif(has_tenants AND base NOT IN (SELECT base FROM work WHERE condition = 'processing' AND queue <> base),
+      'to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants', NULL) AS tenants_hint
   FROM behind b LEFT JOIN __alkstore_queue_limit l ON l.queue = CASE
     WHEN shared THEN '__alkstore_shared_' || b.queue
     WHEN '__alkstore_plain_' || b.queue IN (SELECT queue FROM __alkstore_queue_limit) THEN '__alkstore_plain_' || b.queue
