@@ -187,9 +187,7 @@ def test_a_timeout_reports_where_a_killed_handler_was(store, queue, caplog, monk
     for name, job_id in ids.items():
         error = record(queue, job_id).retry_error
         assert error.startswith("TimeoutError: the handler took longer than 4 s\n")
-        frame = (
-            " in async ignore_cancellation()" if name == "ignore_cancellation" else f" in {name}\n"
-        )
+        frame = f" in async {name}()" if name == "ignore_cancellation" else f" in {name}\n"
         assert frame in error
         assert frame in caplog.text
 

@@ -60,7 +60,7 @@ def statements_and_commits(messages):
 
 @pytest.mark.parametrize(
     ("features", "expected"),
-    [("", 10), ("result", 10), ("retries", 10), ("retries log", 20), ("tenants result", 10)],
+    [("", 10), ("result", 10), ("retries", 10), ("retries log", 10), ("tenants result", 10)],
 )
 def test_the_statements_of_a_worker_for_1000_tasks(app, messages, caplog, features, expected):
     caplog.set_level(logging.INFO if "log" in features else logging.WARNING, "alkstore")
