@@ -107,7 +107,7 @@ def version_mismatch():
     """Return the quoted message, with this package's versions in place of the page's examples."""
     [message] = quoted("VersionMismatch")
     message = message.replace("version 0.34.0", f"version {SCHEMA_VERSION}")
-    return message.replace("of 0.33.0", f"of {OLDEST_SCHEMA}")
+    return message.replace("of 0.34.0", f"of {OLDEST_SCHEMA}")
 
 
 def test_version_mismatch_on_postgres(empty_pg_url):
