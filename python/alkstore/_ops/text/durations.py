@@ -29,14 +29,13 @@ def duration(text: str) -> float:
     Raises ArgumentTypeError with the reason.
     """
     try:
-        seconds = parse_seconds(text.strip())
+        seconds = _parse_seconds(text.strip())
     except ValueError as error:
         raise ArgumentTypeError(f"invalid duration {text!r}: {error}") from None
     return int(seconds) if seconds.is_integer() else seconds
 
 
-def parse_seconds(text: str) -> float:
-    """Parse a duration such as 90, 1.5, 90s or 1h30m. Raises ValueError with the reason."""
+def _parse_seconds(text: str) -> float:
     if len(text) > _LONGEST_TEXT:
         raise ValueError(f"expected at most {_LONGEST_TEXT} characters")
     try:
@@ -59,8 +58,6 @@ def _sum_of_parts(text: str) -> Fraction:
         previous, position = size, part.end()
     if position and position == len(text):
         return total
-    if position and text[position:].isdecimal():
-        raise ValueError("the last number needs a unit, as in 1h30m")
     if text.startswith("-"):
         raise ValueError("a duration cannot be negative")
     raise ValueError("expected a number of seconds or a value such as 90s, 5m, 1.5h, 1h30m or 7d")
