@@ -50,6 +50,21 @@ def test_a_viewer_sees_why_a_batch_waits(store, target, clock, engine, request, 
     assert "Only a part of this large batch was examined" in seen(target, "/job?id=1").text
 
 
+def test_a_cancelled_batch_shows_the_task_that_the_history_keeps(store, target):
+    reports = store.queue("reports")
+    reports.set_history(3600)
+    started, _ = batch(store, 1, payload={"task": "summarize"})
+    store.queue("parts").claim_one("w").ack()
+    reports.claim_one("w")
+    waiting, _ = batch(store, 2, payload={"task": "summarize"})
+    for job_id in (started, waiting):
+        reports.cancel_batch(job_id)
+    assert [row[:3] for row in seen(target, "/batches?state=finished").rows[1:]] == [
+        ["3 reports", "cancelled", "0 of 2 succeeded, 2 cancelled"],
+        ["1 summarize reports", "cancelled", "1 of 1 succeeded"],
+    ]
+
+
 @pytest.mark.slow
 def test_batches_are_listed_by_state_with_their_progress(store, target, monkeypatch):
     def listed(query):
