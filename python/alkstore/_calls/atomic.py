@@ -91,6 +91,13 @@ def _with_write_lock[T](script: Callable[[], Script[T]]) -> Script[T]:
     return (yield from script())
 
 
+def without_waiting[T](calls: Calls, call: Call[T]) -> Call[T]:
+    """On PostgreSQL, make a plain `SELECT function()` raise Busy if it meets a locked row."""
+    if calls.IS_SQLITE:
+        return call
+    return call._replace(sql=f"{call.sql} WHERE set_config('lock_timeout', '10ms', true) <> ''")
+
+
 def allows_savepoints(calls: Calls, execute: Execute) -> bool:
     """False in PostgreSQL's autocommit mode. On SQLite, this begins the caller's transaction."""
     if calls.IS_SQLITE:

@@ -3,13 +3,16 @@
 import asyncio
 import os
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import AsyncExitStack, ExitStack, suppress
+from urllib.parse import urlsplit
 
 import psycopg
 import pytest
 
 import alkstore
 from alkstore import LockLost, locks
+from tests.harness import pgbouncer
 from tests.python.helpers.tiers import on_postgres, on_sqlite
 from tests.python.helpers.waiting import until
 
@@ -29,6 +32,12 @@ def frequent_renewals(monkeypatch):
 def renewers():
     before = set(threading.enumerate())
     return lambda: [each for each in set(threading.enumerate()) - before if "lock" in each.name]
+
+
+@pytest.fixture
+def url(engine, request):
+    """Never that of a router, which has no transactions."""
+    return request.getfixturevalue("sqlite_path" if engine == "sqlite" else "pg_url")
 
 
 def wait_for_renewals(*held):
@@ -71,10 +80,10 @@ def test_the_locks_of_a_transaction_share_one_connection_for_their_renewals(pg_u
         until(lambda: other.execute(sessions).rowcount == 3)
 
 
-def test_the_async_locks_of_a_transaction_keep_no_thread_each(pg_url):
+def test_the_async_locks_of_a_transaction_keep_no_thread_each(url):
     async def main():
         async with (
-            alkstore.open_async(pg_url, pool_size=1) as store,
+            alkstore.open_async(url, pool_size=1) as store,
             store.transaction(),
             AsyncExitStack() as stack,
         ):
@@ -85,6 +94,55 @@ def test_the_async_locks_of_a_transaction_keep_no_thread_each(pg_url):
             assert set(threading.enumerate()) <= before
 
     asyncio.run(main())
+
+
+def test_the_locks_of_a_nested_block_do_not_queue_behind_those_that_wait_for_its_end(url):
+    async def take(store, name):
+        async with store.lock(name, 60):
+            pass
+
+    async def nest(store, has_begun):
+        async with store.transaction():
+            has_begun.set()
+            await asyncio.sleep(0)  # the other task asks for its lock
+            await take(store, "inner")
+
+    async def main():
+        async with alkstore.open_async(url, pool_size=1) as store, store.transaction():
+            nested = asyncio.create_task(nest(store, has_begun := asyncio.Event()))
+            await has_begun.wait()
+            await asyncio.gather(take(store, "outer"), nested, take(store, "another"))
+
+    asyncio.run(main())
+
+
+def test_a_transaction_gets_its_lock_while_the_pools_calls_wait_for_it(pg_url, monkeypatch):
+    monkeypatch.setattr("alkstore._engines.postgres.engine._PATIENCE_S", 0.01)
+    with alkstore.open(pg_url, pool_size=2) as store, ThreadPoolExecutor(1) as thread:
+        queue = store.queue("q")
+        with store.transaction():
+            queue.enqueue("first", unique_key="k")
+            duplicate = thread.submit(queue.enqueue, "second", unique_key="k")
+            until(lambda: store._engine._pool._open_count() == 2)
+            with store.lock("l", 60) as lock:
+                assert lock.held
+        assert duplicate.result() is None
+
+
+@pytest.mark.skipif(pgbouncer.program() is None, reason="no pgbouncer")
+def test_a_blocked_renewal_does_not_hold_up_the_others(pg_url, monkeypatch):
+    """Behind a pooler, the session has no lock_timeout of its own."""
+    monkeypatch.setattr("alkstore._engines.postgres.connections._RESPONSE_TIMEOUT_S", 600)
+    with (
+        pgbouncer.PgBouncer(urlsplit(pg_url).port, "transaction") as pooler,
+        alkstore.open(pooler.url(pg_url.rpartition("/")[2])) as store,
+        store.lock("blocked", 600) as blocked,
+        store.lock("other", 600) as other,
+        psycopg.connect(pg_url) as blocker,
+    ):
+        blocker.execute("SELECT alkstore.renew_lock('blocked', %s, 600)", [blocked.owner])
+        for _ in range(3):
+            wait_for_renewals(other)
 
 
 @on_sqlite

@@ -87,9 +87,11 @@ class Pool:
         self._connect_failed_at = 0.0
         self._connect_error_args: tuple[Any, ...] = ()
 
-    def execute(self, call: Call[Any], run: Callable[..., Rows] | None = None) -> Rows:
+    def execute(
+        self, call: Call[Any], run: Callable[..., Rows] | None = None, wait_s: float | None = None
+    ) -> Rows:
         """Execute one call on a connection. This is cheaper than a `connection()` block."""
-        connection = self._check_out(monotonic())
+        connection = self._check_out(monotonic(), wait_s)
         try:
             rows = (run or pg.execute)(connection, call)
             self.note_served(connection)
@@ -200,12 +202,12 @@ class Pool:
         if sys.is_finalizing():
             self._lock = threading.RLock()
 
-    def _check_out(self, requested_at: float) -> pg.Connection:
+    def _check_out(self, requested_at: float, wait_s: float | None = None) -> pg.Connection:
         """Return a live connection, which the caller must release."""
         self._replace_lock_at_exit()
         was_refused = False
         while True:
-            connection = self._acquire(requested_at + _ACQUIRE_TIMEOUT_S, was_refused)
+            connection = self._acquire(requested_at + (wait_s or _ACQUIRE_TIMEOUT_S), was_refused)
             try:
                 if connection is not None and self._is_alive(connection):
                     return connection
