@@ -9,7 +9,7 @@ from functools import partial
 from types import SimpleNamespace
 from unittest.mock import patch
 
-from alkstore._consume import maintenance
+from alkstore._consume import maintenance, queue, scheduler, stream
 from alkstore._consume.claimed_job import ClaimedJob
 from alkstore._engines import notifier
 from alkstore._engines.postgres import connections, pool
@@ -24,6 +24,7 @@ from alkstore.worker.state import Health
 from tests.simulation.loop import SWITCH_S, Signal
 
 ON_REAL_TIME = (connections, pool)  # they wait for the real server
+IMPORTED_LAZILY = (queue, scheduler, stream)  # only a loaded module's clock can be replaced
 
 
 @contextmanager

@@ -10,12 +10,12 @@ from .._calls.atomic import install_if_absent
 from .._calls.methods import execute_in_tx
 from .._engines.async_bridge import DedicatedThread, run_in_thread
 from .._engines.installers import migration_statements
-from .._engines.sqlite.engine import SqliteEngine
 from .._engines.target import Target, is_postgres
 from ..awaited import AsyncStore
 from ..errors import Busy, InvalidOption
 from ..store import Store, open, open_stand_in
 from .credentials import DatabaseFunction
+lazy from .._engines.sqlite.engine import SqliteEngine
 lazy from .core.inline import Inline
 
 _MAIN, _DETACHED = "main", "detached"

@@ -19,7 +19,7 @@ _SERVER_GONE = ("08", "57P")
 _UNUSABLE = ("53", "58", "25006")
 # libpq gives no SQLSTATE for a failed connection. These are the words of PostgreSQL, PgBouncer,
 # Supavisor, RDS Proxy and libpq itself. A server that is starting up says none of them.
-_LOGIN_REFUSED = re.compile(
+_LOGIN_REFUSED = (
     r"authentication failed|no password supplied|not permitted to log in|pg_hba\.conf"
     r'|role ".*" does not exist|no such user|permission denied for database'
     r"|provided for the role .* is wrong|has no credentials for the role"
@@ -27,7 +27,7 @@ _LOGIN_REFUSED = re.compile(
 )
 _LOGINS_THROTTLED = "authentication failed because of too many competing requests"  # RDS Proxy
 # The limits of the server, a role or a database, and those of PgBouncer, Supavisor and RDS Proxy.
-_CONNECTION_LIMIT = re.compile(
+_CONNECTION_LIMIT = (
     r"too many (clients|connections)|connection slots are reserved"
     r"|no more connections allowed|client connections exceeded|query_wait_timeout"
     r"|[Mm]ax client(s| connections) reached"
@@ -90,13 +90,13 @@ def _ends_session(error: Exception) -> bool:
 def is_login_refusal(error: Exception) -> bool:
     """True if an attempt to connect has reached the server, but failed for its credentials."""
     text = str(error)
-    return _LOGIN_REFUSED.search(text) is not None and _LOGINS_THROTTLED not in text
+    return re.search(_LOGIN_REFUSED, text) is not None and _LOGINS_THROTTLED not in text
 
 
 def is_connection_limit(error: BaseException) -> bool:
     """True if an attempt to connect was refused because there are too many connections."""
     return isinstance(error, psycopg.OperationalError) and bool(
-        _CONNECTION_LIMIT.search(str(error))
+        re.search(_CONNECTION_LIMIT, str(error))
     )
 
 
