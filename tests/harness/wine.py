@@ -4,9 +4,6 @@
 
 The first run creates a Wine prefix in build/wine, with Python from conda-forge. Every run installs
 a new wheel, and afterwards ends the processes of that prefix. Checkouts share nothing.
-
-ALKSTORE_TEST_WINDOWS_PYTHON=3.14 selects another version, even one that the package does not
-support. Use it where a mirror of conda-forge lacks the default version for Windows.
 """
 
 import fcntl
@@ -24,9 +21,8 @@ PREFIX = ROOT / "build" / "wine"
 DRIVE_C = PREFIX / "drive_c"
 WHEELS = DRIVE_C / "wheels"
 READY_VARIABLE = "ALKSTORE_TEST_WINE"
-VERSION_VARIABLE = "ALKSTORE_TEST_WINDOWS_PYTHON"
 
-PYTHON_VERSION = os.environ.get(VERSION_VARIABLE, "3.15")
+PYTHON_VERSION = "3.15"
 EXTRAS = "[django,postgres,reload,tasks,web]"
 # pip evaluates environment markers for the host, even when it downloads for another platform.
 CONDITIONAL_PACKAGES = ["colorama"]
@@ -124,13 +120,12 @@ def _install_package(*, with_dependencies: bool) -> None:
     shutil.rmtree(WHEELS, ignore_errors=True)
     _run(*_PIP, "wheel", "--no-deps", "--wheel-dir", WHEELS, ROOT)
     [wheel] = WHEELS.iterdir()
-    any_python = ["--ignore-requires-python"] if VERSION_VARIABLE in os.environ else []
     if with_dependencies:
         tags = ["--platform=win_amd64", f"--python-version={PYTHON_VERSION}", "--only-binary=:all:"]
         packages = [f"{wheel}{EXTRAS}", *CONDITIONAL_PACKAGES]
-        _run(*_PIP, "download", *tags, *any_python, "--dest", WHEELS, *packages)
+        _run(*_PIP, "download", *tags, "--dest", WHEELS, *packages)
     options = [] if with_dependencies else ["--force-reinstall", "--no-deps"]
-    _run(*_INSTALL, *options, *any_python, "--find-links", r"C:\wheels", f"alkstore{EXTRAS}")
+    _run(*_INSTALL, *options, "--find-links", r"C:\wheels", f"alkstore{EXTRAS}")
 
 
 def main(command: list[str]) -> int:
