@@ -173,5 +173,5 @@ def test_no_call_scans_a_burst(
         )
     burst.connection.execute("ANALYZE sqlite_schema")  # loads the statistics
     extra = {call: steps - unanalyzed[call] for call, steps in burst.call_costs().items()}
-    # An erasure reads ranges of IDs, for which SQLite has no hint. Its command asks for ANALYZE.
+    # An erasure reads ranges of IDs, for which SQLite has no hint. Its guide advises ANALYZE.
     assert {call for (call, _), steps in extra.items() if steps >= COPIES} <= {"erase_tenant('t')"}
