@@ -7,7 +7,8 @@ at any time, as Alembic's `env.py` does, and the failures of jobs would then go 
 import logging
 
 # This logger has no messages, so only a change to all loggers disables it. That tells such a change
-# from an application that disables one of the other loggers on purpose.
+# from an application that disables one of the other loggers on purpose. It must exist before the
+# change, so `import alkstore` imports this module.
 _sentinel = logging.getLogger("alkstore.unused")
 
 
