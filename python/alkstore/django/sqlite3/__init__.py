@@ -1,1 +1,1 @@
-"""The database engine "alkstore.django.sqlite3". See docs/operations/django.md."""
+"""The database engine "alkstore.django.sqlite3". See docs/reference/django.md."""
