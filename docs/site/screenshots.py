@@ -6,16 +6,22 @@ They show a sample shop with several problems. Requires Chromium and the Inter f
 """
 
 import json
+import random
 import tempfile
+from collections import Counter
 from pathlib import Path
 
 import alkstore
-from bench.dashboard import add_statistics
 from tests.python.helpers.browser import browsing, served
+from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.sample_data import create_sample_data, task
 
 ROOT = Path(__file__).resolve().parents[2]
+QUEUES = ("webhooks", "emails", "invoices", "reports", "imports")
+VERBS = ("send", "render", "sync", "archive", "check", "export", "index", "sign", "merge", "purge")
+SLOWER_TASK = "shop.invoices.render"
+WORKER = "shop-1:4011"
 
 
 def report_run_time(store: alkstore.Store, ms: int) -> None:
@@ -53,6 +59,30 @@ def capture_overview_and_jobs() -> None:
             for box in page.get_by_role("checkbox").all()[1:3]:
                 box.check()
             page.screenshot(path=ROOT / "docs/web-jobs.png")
+
+
+def add_statistics(store: alkstore.Store, clock: Clock) -> None:
+    """Advance the clock by a week, with a check-in for each period that the database keeps."""
+    rng = random.Random(7)
+    steps = [21_600] * 24 + [3600] * 23 + [300] * 12
+    for n, seconds in enumerate(steps):
+        clock.advance(seconds)
+        for queue in QUEUES:
+            entries = []
+            for position, verb in enumerate(VERBS, 1):
+                name = f"shop.{queue}.{verb}"
+                took_ms = 7 * len(queue) * position * (4 if name == SLOWER_TASK and n > 26 else 1)
+                samples, weight = rng.randint(30, 50), seconds // 300
+                retried = rng.randint(0, position % 3) * weight
+                entry = {"task": name, "done": samples * weight - retried, "retried": retried}
+                for key, ms in (("took", took_ms), ("waited", 40)):
+                    times = Counter(int(rng.lognormvariate(0, 0.5) * ms) for _ in range(samples))
+                    entry[key] = {value: count * weight for value, count in times.items()}
+                entries.append(entry)
+            check_in(store, WORKER, queue, 32, done=rng.randint(300, 500), took=[0] * 8 + [300])
+            with store.transaction() as tx:
+                sql = "INSERT INTO alkstore_check_in_tasks(queue, tasks) VALUES (?, ?)"
+                tx.connection.execute(sql, (queue, json.dumps(entries)))
 
 
 def capture_tasks() -> None:
