@@ -1,5 +1,6 @@
 """docs/operations/troubleshooting.md quotes each error exactly, and its remedies work."""
 
+import re
 import sqlite3
 import traceback
 from contextlib import closing
@@ -13,6 +14,7 @@ from alkstore._engines.installers import OLDEST_SCHEMA, SCHEMA_VERSION
 from alkstore._ops.monitoring.findings import TITLES
 from alkstore.tasks import App
 from tests.harness import releases
+from tests.harness.contract import clauses
 from tests.harness.features import use_every_feature
 from tests.python.documents.guides import read
 from tests.python.helpers.manual import blocks
@@ -104,10 +106,10 @@ def test_not_installed_on_sqlite(command, target):
 
 
 def version_mismatch():
-    """Return the quoted message, with this package's versions in place of the page's examples."""
+    """Return the quoted message, with real versions in place of the page's placeholders."""
     [message] = quoted("VersionMismatch")
-    message = message.replace("version 0.34.0", f"version {SCHEMA_VERSION}")
-    return message.replace("of 0.34.0", f"of {OLDEST_SCHEMA}")
+    versions = {"X": "0.31.0", "Y": SCHEMA_VERSION, "Z": OLDEST_SCHEMA}
+    return re.sub(r"\b[XYZ]\b", lambda placeholder: versions[placeholder[0]], message)
 
 
 def test_version_mismatch_on_postgres(empty_pg_url):
@@ -127,5 +129,15 @@ def test_version_mismatch_on_sqlite(command, target):
     assert command("stats")[0] == 0
 
 
-def test_every_finding_is_listed_under_its_title():
-    assert [name for name, title in TITLES.items() if f"**{title}** (`{name}`)" not in PAGE] == []
+def test_the_findings_are_listed_under_their_titles():
+    listed = {name: title for title, name in re.findall(r"\*\*([^*]+)\*\* \(`(.*?)`\)", PAGE)}
+    assert listed
+    assert listed.items() <= TITLES.items()
+
+
+def test_every_finding_has_a_title():
+    """The package adds two findings to those of the contract."""
+    defined = " ".join(re.findall(r"^\| (`.*?) \|", clauses()["doctor"].text, re.MULTILINE))
+    of_routers = re.findall(r"\(`(.*?)`\)", PAGE.partition("## Routers")[2].partition("\n#")[0])
+    added = ["old package", "doctor timeout", *of_routers]
+    assert sorted(TITLES) == sorted([*re.findall("`(.*?)`", defined), *added])
