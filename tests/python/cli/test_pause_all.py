@@ -1,13 +1,12 @@
-"""Pausing and resuming everything, with the commands and with the backup guide's SQL."""
-
-import shlex
+"""Pausing and resuming everything, with the commands and with the SQL guide's recipe."""
 
 import pytest
 
 from alkstore._ops import pauses
+from tests.python.documents.guides import for_engine, run_sql, section
 from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.commands import objects
-from tests.python.helpers.manual import ROOT, blocks, run
+from tests.python.helpers.manual import blocks
 from tests.python.helpers.tiers import on_sqlite
 
 
@@ -20,10 +19,9 @@ def everything(request, command, engine, target):
             assert command(name, "--all")[::2] == (0, "")
 
     def with_sql(verb):
-        page = (ROOT / "docs/operations/backups.md").read_text()
-        shell, mark = ("sqlite3 -init /dev/null", "_") if engine == "sqlite" else ("psql -X", ".")
-        [script] = (block for block in blocks(page, "sql") if f"alkstore{mark}{verb}(" in block)
-        run(f"{shell} {shlex.quote(target)}", script)
+        recipe = blocks(section("guides/sql", "Pause everything"), "sql")
+        [block] = (block for block in recipe if f"alkstore.{verb}(" in block)
+        run_sql(block, target, for_engine(engine, block))
 
     return with_sql if request.param == "sql" else with_commands
 

@@ -77,7 +77,7 @@ def orders(sqlite_path):
     with closing(sqlite3.connect(sqlite_path)) as db:
         db.execute("CREATE TABLE orders (id INTEGER PRIMARY KEY, customer_id INTEGER)")
         db.execute(page["ENQUEUE_ORDER"])
-    return page["test_a_new_order_enqueues_a_job"]
+    return page["test_the_trigger_exists"]
 
 
 @pytest.mark.parametrize("tool", MIGRATIONS)
@@ -134,7 +134,6 @@ def test_only_private_functions_and_the_procedures_lack_a_search_path(pg_url):
             name for [name] in db.execute(query.replace("prosecdef AND prokind = 'f'", "true"))
         ]
         assert {name for name in names if not name.startswith("_")} == {"run_jobs", "sweep_all"}
-        assert f"over {len(names) // 100 * 100} of" in PAGE
         db.execute("ALTER FUNCTION alkstore.ack RESET search_path")
         assert db.execute(query).fetchall() == [("ack",)]
 

@@ -18,8 +18,8 @@ RECIPES = {
     for section in PAGE.split("\n## ")
     if (found := blocks(section, "sql"))
 }
-# These have their own tests, the first in test_sweep_all.py.
-del RECIPES["Sweep everything"]
+# These have their own tests, the first two in test_sweep_all.py and cli/test_pause_all.py.
+del RECIPES["Sweep everything"], RECIPES["Pause everything"]
 [DEBOUNCE] = RECIPES.pop("Debounce a job")
 [TRIGGER] = RECIPES.pop("Debounce from a trigger")
 [CALENDAR] = RECIPES.pop("Schedule jobs by a calendar")

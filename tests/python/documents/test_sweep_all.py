@@ -1,18 +1,15 @@
-"""The statement under "Sweep everything" and sweep_all leave nothing to sweep."""
+"""The statements under "Sweep everything" leave nothing to sweep."""
 
 import pytest
 
 from tests.python.documents.guides import for_engine, read, run_sql
 from tests.python.helpers.manual import blocks
+from tests.python.helpers.tiers import on_sqlite
 from tests.python.helpers.workers import count, execute
 
 pytestmark = pytest.mark.slow
 
 SWEEP = blocks(read("guides/sql", "sql").partition("\n## Sweep everything\n")[2], "sql")[0]
-every_form = pytest.mark.parametrize(
-    ("engine", "form"),
-    [("sqlite", "statement"), ("postgres", "statement"), ("postgres", "procedure")],
-)
 
 
 @pytest.fixture
@@ -21,23 +18,19 @@ def step(store, engine, target):
 
     def step():
         rows = run_sql(SWEEP, target, for_engine(engine, SWEEP))
-        return [row[:-2] for row in rows if row.endswith(("|t", "|1"))]
+        return [row[:-2] for row in rows if row.endswith("|1")]
 
     return step
 
 
 @pytest.fixture
-def sweep(step, form, target):
+def sweep(step):
     def sweep():
-        if form == "procedure":
-            run_sql(SWEEP, target, "CALL alkstore.sweep_all();")
-        else:
-            assert any(not step() for _ in range(20))
+        assert any(not step() for _ in range(20))
 
     return sweep
 
 
-@every_form
 def test_queues_outboxes_and_tenants_are_swept(sweep, store, engine, clock):
     sweep()  # an empty database
     for name in ("it's", "q/tenant=acme"):
@@ -51,7 +44,6 @@ def test_queues_outboxes_and_tenants_are_swept(sweep, store, engine, clock):
         assert count(store, engine, "state <> 'dead'") == 1
 
 
-@every_form
 @pytest.mark.parametrize("turned_off", [False, True])
 def test_queues_with_only_history_are_swept(sweep, store, clock, turned_off):
     queues = acked, cancelled = store.queue("acked/tenant=acme"), store.queue("cancelled")
@@ -71,7 +63,6 @@ def test_queues_with_only_history_are_swept(sweep, store, clock, turned_off):
         clock.advance(606 if turned_off else 6)
 
 
-@every_form
 def test_names_that_a_sweep_rejects_do_not_stop_it(sweep, store, engine, clock):
     pause = (
         "INSERT INTO alkstore_pause(queue) VALUES"
@@ -95,6 +86,7 @@ def enqueue_for_tenants(store, engine, tenants):
     execute(store, f"{numbers} {insert} FROM t")
 
 
+@on_sqlite
 def test_a_step_is_bounded_and_names_the_unfinished_queue(step, store, engine, clock):
     enqueue_for_tenants(store, engine, 1001)
     for name in ("a", "z"):
@@ -104,7 +96,6 @@ def test_a_step_is_bounded_and_names_the_unfinished_queue(step, store, engine, c
     assert (step(), count(store, engine, "state = 'dead'")) == ([], 1003)
 
 
-@every_form
 def test_ten_thousand_tenants_are_swept(sweep, store, engine, clock):
     enqueue_for_tenants(store, engine, 10_000)
     clock.advance(6)

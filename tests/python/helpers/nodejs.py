@@ -1,4 +1,4 @@
-"""The examples of docs/guides/nodejs.md, and the package."""
+"""The examples of docs/guides/nodejs.md and docs/reference/nodejs.md, and the package."""
 
 import re
 import shutil
@@ -6,7 +6,9 @@ import shutil
 from alkstore._ops.installation.artifacts import migration_script
 from tests.python.helpers.languages import ROOT
 
-GUIDE = (ROOT / "docs/guides/nodejs.md").read_text()
+PAGES = "".join(
+    (ROOT / "docs" / part / "nodejs.md").read_text() for part in ("guides", "reference")
+)
 # What the programs of the fixture `run_node` start with. Their argument is a URL or a path.
 PRELUDE = """
 import assert from "node:assert/strict";
@@ -60,8 +62,8 @@ def add_migrations(folder):
 
 
 def section(heading):
-    """The guide's text from this heading to the next one."""
-    return GUIDE.split(f"# {heading}\n")[1].partition("\n##")[0]
+    """The text from this heading to the next one."""
+    return PAGES.split(f"# {heading}\n")[1].partition("\n#")[0]
 
 
 def snippet(heading):
