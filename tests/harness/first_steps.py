@@ -130,21 +130,19 @@ def use_the_extension() -> None:
 
 
 def run_the_python_examples() -> None:
-    _make, install, install_tasks, commands = blocks("sh")
-    binding, shop = blocks("python")
-    output = run(f"{install}python -", binding)
-    expect(output.endswith("{'order': 7}\n"), "the payload", output)
-
+    commands, _make, install = blocks("sh")
+    [shop] = blocks("python")
+    run(install)
     activate = ". .venv/bin/activate\n"
-    run(activate + install_tasks)
     from_sqlite, from_postgres = blocks("sql")[1].split("-- PostgreSQL\n")
     for target, client, enqueue in (
         ("app.db", "sqlite3 -bail app.db", from_sqlite),
         ("postgresql://localhost/app", "psql -v ON_ERROR_STOP=1", from_postgres),
     ):
         Path("shop.py").write_text(shop.replace('App("app.db")', f'App("{target}")'))
+        output = run(activate + commands)  # creates the SQLite file
         run(client, enqueue)
-        output = run(activate + commands)
+        output += run(f"{activate}alkstore worker shop:app --burst")
         welcomed = sorted(re.findall(r"welcome, account (\d)", output))
         expect(welcomed == ["7", "8"], "both tasks to run once", output)
     Path("shop.py").unlink()

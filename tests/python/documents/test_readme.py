@@ -27,8 +27,8 @@ from tests.python.helpers.manual import (
     anchors,
     blocks,
     lines,
+    on_target,
     run,
-    run_python,
     run_with_log,
     sessions,
 )
@@ -72,7 +72,7 @@ def test_the_readme_example_runs_a_task(
     engine: str, empty_pg_url: str, capfd: pytest.CaptureFixture[str]
 ) -> None:
     save_app(README, "app.db" if engine == "sqlite" else empty_pg_url)
-    _make, _venv, setup, commands = blocks(README, "sh")
+    commands, _make, setup = blocks(README, "sh")
     loop, task = blocks(README, "sql")
     if engine == "postgres":
         [install] = re.findall("^alkstore install .*", setup, re.MULTILINE)
@@ -90,9 +90,11 @@ def test_the_readme_example_runs_a_task(
     assert "lacks the options" not in output
 
 
-def test_the_readmes_binding_example_acks_its_job(target, store):
-    run_python(blocks(README, "python")[0], target)
-    assert store.queue("receipts").next_due() is None
+def test_the_bindings_first_example_acks_its_job(target, store, capsys):
+    reference = (ROOT / "docs/reference/python.md").read_text()
+    exec(on_target(blocks(reference, "python")[0], target), {})  # noqa: S102
+    assert capsys.readouterr().out == "{'to': 7}\n"
+    assert store.queue("emails").next_due() is None
 
 
 def lines_of_code(files: Iterable[Path]) -> int:
@@ -109,12 +111,12 @@ def lines_of_code(files: Iterable[Path]) -> int:
     return total
 
 
-def test_the_readme_gives_the_size_of_the_binding() -> None:
+def test_the_map_of_the_package_gives_the_size_of_the_binding() -> None:
     package = ROOT / "python/alkstore"
     files = set(package.rglob("*.py"))
     binding = {f for f in files if f.relative_to(package).with_suffix("").parts[0] in BINDING}
     top = {file for file in binding if file.parent == package}
-    stated = re.findall(r"([\d,]+) (?:lines of|more for) ", README)
+    stated = re.findall(r"([\d,]+) (?:lines of|more for) ", (package.parent / "README.md").read_text())
     sizes = [lines_of_code(part) for part in (top, binding - top, files - binding)]
     assert [int(size.replace(",", "")) for size in stated] == pytest.approx(sizes, rel=0.1)
 

@@ -44,7 +44,7 @@ def save_app(windows: Windows, url: str, code: str) -> None:
 
 def test_the_readme_example_runs_a_task(windows: Windows, url: str) -> None:
     save_app(windows, url, blocks(README, "python")[-1])
-    assert "welcome, account 8\n" in windows.cmd(blocks(README, "sh")[-1])
+    assert "welcome, account 8\n" in windows.cmd(blocks(README, "sh")[0])
 
 
 def test_the_quickstart_runs_a_task_and_revives_a_failed_job(windows: Windows, url: str) -> None:

@@ -36,3 +36,14 @@ UPDATE test_clock SET now = now + 600;
 INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'q', 1, 1);
 SELECT count(*) FROM alkstore_doctor WHERE remedy LIKE '%--concurrency%';
 --> 1
+
+-- [doctor] falls behind: an expired or delayed job makes no backlog of the jobs behind a key
+INSERT INTO alkstore_enqueue(queue, payload, serial_key, visibility_timeout_s) VALUES ('q', '1', 'k', 1000);
+INSERT INTO alkstore_enqueue(queue, payload, serial_key, visibility_timeout_s) VALUES ('q', '1', 'k', 1000);
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
+INSERT INTO alkstore_enqueue(queue, payload, expires_s) VALUES ('q', '1', 10);
+INSERT INTO alkstore_enqueue(queue, payload, delay_s) VALUES ('q', '1', 1000);
+UPDATE test_clock SET now = now + 400;
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'q', 1, 1);
+SELECT count(*) FROM alkstore_doctor WHERE remedy LIKE '%--concurrency%';
+--> 0
