@@ -2,7 +2,6 @@
 
 Code blocks are checked by their language:
 
-- `console`: commands after `$`, and the output of psql and sqlite3 for the lines after a prompt
 - `python`: the last block is saved as shop.py, for the commands that follow it
 - `sh`: commands must succeed; those of make and pip are only looked up
 """
@@ -30,7 +29,6 @@ from tests.python.helpers.manual import (
     on_target,
     run,
     run_with_log,
-    sessions,
 )
 from tests.python.helpers.manual import checkout as checkout
 from tools.lint.layers import BINDING
@@ -47,17 +45,9 @@ def page(request: pytest.FixtureRequest) -> str:
 
 def test_every_block_is_in_a_tested_language(page: str) -> None:
     kinds = [kind for kind, _ in BLOCK.findall(page)]
-    others = {"sql"} if page == README else {"console", "bat"}  # `make test-windows` runs bat
+    others = {"sql"} if page == README else {"bat"}  # `make test-windows` runs bat
     assert set(kinds) == {"python", "sh", *others}
     assert page.count("```") == 2 * len(kinds)
-
-
-@pytest.mark.usefixtures("checkout")
-def test_the_console_examples_print_what_is_shown() -> None:
-    for block in blocks(QUICKSTART, "console"):
-        for session in sessions(block):
-            printed = run(session.command, "\n".join(session.typed) + "\n")
-            assert lines(printed) == lines("\n".join(session.prints)), session
 
 
 def save_app(page: str, target: str) -> None:
