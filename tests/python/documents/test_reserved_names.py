@@ -6,7 +6,6 @@ import pytest
 
 import alkstore
 from alkstore._calls import reserved
-from alkstore.tasks.arguments import hints
 from tests.harness.releases import ROOT
 
 pytestmark = pytest.mark.slow
@@ -22,9 +21,8 @@ DEFINED = [
 def test_the_page_lists_exactly_the_defined_names():
     page = (ROOT / "docs/reference/reserved-names.md").read_text(encoding="utf-8")
     listed = re.findall(r"^\| `(.+?)` \|", page, re.MULTILINE)
-    assert sorted(listed) == sorted(
-        [*DEFINED, hints.ZONE, hints.UNSET, hints.DEFAULTS, hints.NOT, hints.KEY]
-    )
+    listed += re.findall(r"`(\{.+?)`", page)  # the starts of payloads have no table
+    assert sorted(listed) == sorted(DEFINED)
 
 
 def test_the_sql_has_the_same_names_with_the_reserved_prefix():
