@@ -239,6 +239,14 @@ def test_a_tx_on_another_installation_is_refused_also_after_a_right_one(enqueue_
     assert (queued(file), queued(other)) == (["1"], [])
 
 
+@pytest.mark.parametrize("in_memory", ["store", "tx", "store and tx"])
+def test_a_tx_with_a_database_in_memory_is_told_that_it_needs_a_file(file, tmp_path, in_memory):
+    target = ":memory:" if "store" in in_memory else file
+    path = ":memory:" if "tx" in in_memory else tmp_path / "other.db"
+    with alkstore.open(target) as store, pytest.raises(InvalidOption, match="tx needs a file"):
+        with_session(store, path)
+
+
 def test_the_sessions_of_one_engine_are_compared_once(file):
     engine = sqlalchemy.create_engine(f"sqlite:///{file}", poolclass=sqlalchemy.NullPool)
     statements = []
