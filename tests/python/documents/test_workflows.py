@@ -3,6 +3,7 @@
 import json
 from collections.abc import Iterator
 from dataclasses import asdict
+from runpy import run_path
 from types import ModuleType
 
 import pytest
@@ -12,7 +13,7 @@ from pydantic import TypeAdapter
 from alkstore import Status, Store
 from alkstore.testing import drain, enqueued
 from tests.python.documents.guides import for_engine, loaded, read, run_sql
-from tests.python.helpers.manual import blocks
+from tests.python.helpers.manual import ROOT, blocks
 
 pytestmark = pytest.mark.slow
 
@@ -50,18 +51,17 @@ def test_a_batch_that_is_cancelled_for_good_leaves_nothing_to_revive(target, sto
             job.fail("no")
         while job := parents.claim_one("w"):
             job.fail("a child is dead")
-        page.cancel_for_good(finish.queue, job_id)
+        example = run_path(str(ROOT / "examples/cancel_for_good.py"))
+        example["cancel_for_good"](page.app.store, finish.queue, job_id)
     assert [job.id for job in parents.dead_jobs() + rows.dead_jobs()] == [unrelated]
     assert (parents.get_job(job_id), rows.claim_one("w")) == (None, None)
 
 
-def test_a_split_batch_and_bulk_enqueue_add_each_row_once(page: ModuleType, store: Store) -> None:
+def test_a_split_batch_adds_each_row_once(page: ModuleType, store: Store) -> None:
     drain(page.app)
-    parts = page.split(25, size=10)
-    job_id = page.import_as_batch(7, parts)
+    job_id = page.import_in_parts(7, 25, size=10)
     assert drain(page.app, queues=["default"]) == 3  # the parts, but not yet their parent
-    page.import_in_bulk(parts)
-    assert [payload["args"][0] for payload in enqueued(store, "rows")] == [*range(25)] * 2
+    assert [payload["args"][0] for payload in enqueued(store, "rows")] == [*range(25)]
     drain(page.app)
     status = page.finish.get_status(job_id)
     assert (status.state, status.batch.succeeded) == ("succeeded", 28)
@@ -88,13 +88,11 @@ def test_the_caller_of_a_pipeline_sees_that_step_two_died(page: ModuleType, stor
     assert status.error == f"job {step.job_id} is dead: cannot convert talk.txt"
 
 
-def test_sql_creates_and_continues_a_batch(store: Store, engine: str, target: str) -> None:
+def test_sql_continues_a_batch(store: Store, engine: str, target: str) -> None:
     reports = store.queue("reports")
-    if engine == "sqlite":
-        assert reports.enqueue({"import": 8}) == 1
-        assert store.queue("parts").enqueue_batch([3, 4]) == [2, 3]
-    create, proceed = (for_engine(engine, block) for block in blocks(PAGE, "sql")[-2:])
-    run_sql(PAGE, target, create)
+    assert reports.enqueue({"import": 8}) == 1
+    reports.add_children(1, "parts", store.queue("parts").enqueue_batch([3, 4]))
+    proceed = for_engine(engine, blocks(PAGE, "sql")[-1])
     assert store.queue("parts").claim_one("a test").id == 2
     assert run_sql("grant_producer grant_worker", target, proceed)[0] == "reports|1|waiting"
     assert [child.job_id for child in reports.get_children(1)] == [3, 4]
