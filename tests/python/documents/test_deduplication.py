@@ -35,9 +35,13 @@ def claim(store: Store, queue: str) -> list[Any]:
 
 
 def test_sql_adds_one_job_for_a_key(store: Store, engine: str, target: str) -> None:
-    for queue, block in zip(("charges", "index"), blocks(PAGE, "sql"), strict=True):
-        run_sql(PAGE, target, 2 * for_engine(engine, block))
-        assert claim(store, queue) == [[2]]
+    run_sql(PAGE, target, 2 * for_engine(engine, *blocks(PAGE, "sql")))
+    assert claim(store, "charges") == [[2]]
+
+
+def test_using_takes_a_key_literally(page: ModuleType) -> None:
+    sync = page.sync.using(unique_key="sync {account_id}")
+    assert [sync.enqueue(account_id) is None for account_id in (8, 9)] == [False, True]
 
 
 def test_a_burst_of_changes_runs_one_job(page: ModuleType, store: Store, target: str) -> None:

@@ -102,6 +102,15 @@ def test_an_endpoint_uses_the_async_store_of_the_current_database(
     assert enqueued(shop.confirm) == [{"id": 1}, {"id": 2}]
 
 
+def test_a_task_commits_through_a_dependency(shop: ModuleType, database: Engine) -> None:
+    with TestClient(shop.api) as client:
+        client.post("/orders/7")
+        client.post("/orders/8")
+        shop.delete_order.enqueue(7)
+        assert client.portal.call(adrain, shop.tasks) == 3
+    assert orders(database) == [(8, "confirmed")]
+
+
 def test_a_sync_dependency_yields_a_transaction(shop: ModuleType) -> None:
     def transaction() -> Iterator[alkstore.Transaction]:
         with shop.tasks.store.transaction() as tx:

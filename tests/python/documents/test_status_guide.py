@@ -5,15 +5,15 @@ from decimal import Decimal
 
 import pytest
 
-from alkstore import Retry, Store
+from alkstore import Retry
 from alkstore.cli.main import main
 from alkstore.tasks import App
-from tests.python.documents.guides import for_engine, granted, loaded, read, run_sql
+from tests.python.documents.guides import granted, loaded, read
 from tests.python.helpers.manual import blocks, run_python
 
 pytestmark = pytest.mark.slow
 
-PAGE = read("guides/status", "python", "sql")
+PAGE = read("guides/status", "python")
 
 
 def test_an_export_resumes_from_its_checkpoint(target: str) -> None:
@@ -48,13 +48,3 @@ def test_each_role_needs_only_its_own_grants(pg_url: str) -> None:
         job_id = add.enqueue([])
         assert add.cancel(job_id)
         assert add.get_status(job_id).state == "cancelled"
-
-
-def test_sql_stores_and_reads_a_result(store: Store, engine: str, target: str) -> None:
-    assert main(["history", "sums", "--keep", "1d", "--url", target]) == 0
-    store.queue("sums").enqueue({})
-    assert store.queue("sums").claim_one("a test").id == 1
-    work, query = (for_engine(engine, block) for block in blocks(PAGE, "sql"))
-    assert run_sql("grant_worker", target, work) == ["1" if engine == "sqlite" else "t"] * 3
-    assert run_sql("grant_application", target, query) == [query.partition("-- ")[2].strip()]
-    assert run_sql("grant_worker", target, work) == ([] if engine == "sqlite" else ["f"] * 3)

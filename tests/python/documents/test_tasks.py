@@ -22,7 +22,8 @@ def page(target):
 
 def test_the_examples_enqueue_jobs_that_a_worker_runs(page):
     assert page.welcome.name == "shop.welcome"
-    assert len(enqueued(page.welcome)) == 2 + 99
+    assert len(enqueued(page.welcome)) == 3 + 99
+    assert enqueued(page.welcome).count({"account_id": 9}) == 2  # one was enqueued by name
     page.app.worker(concurrency=8, burst=True).run()
     assert enqueued(page.welcome) == [{"account_id": 7}]
     assert page.app.store.queue("emails").dead_jobs() == []
