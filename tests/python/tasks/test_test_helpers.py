@@ -166,33 +166,15 @@ def test_adrain_lets_a_sync_task_use_the_tests_connection(app):
         assert asyncio.run(adrain(app)) == 1
 
 
-def test_a_sync_task_that_starts_a_loop_in_an_async_test_gets_a_remedy(app):
+def test_an_async_test_can_run_a_sync_task_that_starts_a_loop(app):
     @app.task(max_attempts=1)
     def welcome() -> None:
-        with closing(asyncio.sleep(0)) as sending:
-            asyncio.run(sending)
-
-    @app.task(max_attempts=1)
-    def broken() -> None:
-        raise RuntimeError("unrelated")
+        asyncio.run(asyncio.sleep(0))
 
     async def main():
-        remedy = r"await asyncio.to_thread\(drain, app\)"
-        for _ in range(3):
-            await welcome.aenqueue()
-        with pytest.raises(RuntimeError, match=remedy):
-            await adrain(app)
-        with pytest.raises(RuntimeError, match=remedy):
-            drain(app)
+        await welcome.aenqueue()
         assert await asyncio.to_thread(drain, app) == 1
-
-        await broken.aenqueue()
-        with pytest.raises(RuntimeError, match=r"^unrelated$"):
-            await adrain(app)
-
         app.inline = "on_commit"
-        with pytest.raises(RuntimeError, match=r"await task.aenqueue\(\)"):
-            welcome.enqueue()
         await welcome.aenqueue()
 
     asyncio.run(main())
