@@ -23,7 +23,7 @@ def test_current_job_in_a_tasks_own_thread_says_to_pass_the_job(app):
 
     download.enqueue()
     app.worker(burst=True).run()
-    assert "pass the job to the thread" in seen[0]
+    assert "pass the job to any thread" in seen[0]
     assert seen[1] is True
 
 

@@ -3,7 +3,6 @@
 import logging
 import mmap
 import os
-import threading
 from contextvars import ContextVar
 from typing import Any
 
@@ -83,14 +82,10 @@ def current_job() -> JobHandle[Any]:
     try:
         return _scope.get().job
     except LookupError:
-        advice = "enqueue the task, and run it with a worker or alkstore.testing.drain()"
-        if threading.current_thread() is not threading.main_thread():
-            advice = (
-                "a thread does not inherit the job of the task that started it, so call "
-                "current_job() in the task and pass the job to the thread. If you called the "
-                f"task's function directly, {advice}"
-            )
-        raise RuntimeError(f"current_job() was called outside a running task: {advice}") from None
+        raise RuntimeError(
+            "current_job() was called outside a running task: run the task with a worker or "
+            "alkstore.testing.drain(), and pass the job to any thread that it starts"
+        ) from None
 
 
 def running_job() -> JobHandle[Any] | None:
