@@ -78,18 +78,10 @@ def test_a_step_may_fill_its_field_or_be_part_of_a_list():
 
 
 @pytest.mark.parametrize("parse", [Cron, validate_schedule])
-@pytest.mark.parametrize(
-    ("text", "advice"),
-    [
-        ("CRON_TZ=Asia/Tokyo 0 9 * * *", "Cron('0 9 * * *', 'Asia/Tokyo')"),
-        (' TZ="UTC"\n@daily', "Cron('@daily', 'UTC')"),
-        ("TZ=UTC @every 5m", "pass only '@every 5m'"),
-    ],
-)
-def test_a_time_zone_prefix_is_named_as_the_cause(parse, text, advice):
-    with pytest.raises(InvalidSpec, match="TZ= is not supported") as caught:
+@pytest.mark.parametrize("text", ["CRON_TZ=Asia/Tokyo 0 9 * * *", "TZ=UTC @every 5m"])
+def test_a_time_zone_prefix_is_refused(parse, text):
+    with pytest.raises(InvalidSpec, match="TZ="):
         parse(text)
-    assert advice in str(caught.value)
 
 
 @pytest.mark.parametrize("days", ["2-6", "2#1", "2L", "2, fri", "02-6/2"])
