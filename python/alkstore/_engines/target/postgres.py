@@ -23,18 +23,7 @@ _PAIR = re.compile(
 )
 _PASSWORD = re.compile(r"(password|pwd)\s*=", re.IGNORECASE)
 _MAY_HOLD_PASSWORD = ("password", "sslpassword", "options")
-# Advice for the parameters of other drivers. These can be named even where they follow a password.
-_OTHER_DRIVERS_PARAMETERS = {
-    **dict.fromkeys(("schema", "currentSchema", "search_path"), "pass schema= or --schema instead"),
-    "database": "use dbname= instead",
-    "username": "use user= instead",
-    "pgbouncer": "remove it",
-    "ssl": "use sslmode={} instead",
-}
-_SSL_MODES = {
-    **{mode: mode for mode in ("disable", "allow", "prefer", "verify-ca", "verify-full")},
-    **dict.fromkeys(("false", "0", "off", "no"), "disable"),
-}
+_SSL_MODES = ("disable", "allow", "prefer", "require", "verify-ca", "verify-full")
 _ESCAPE_HINT = "in a password, write @ as %40 and / as %2F"
 
 
@@ -94,7 +83,7 @@ def _from_sqlalchemy(rest: str, driver: str) -> str:
         if len(hosts) > 1 or any(host and host[2] for host in hosts):
             given["host"] = ",".join(host[1] if host[2] else host[0] for host in hosts if host)
             given["port"] = ",".join(host[2] or "" for host in hosts if host)
-    if driver == "+asyncpg" and given.get("ssl") in ("require", *_SSL_MODES.values()):
+    if driver == "+asyncpg" and given.get("ssl") in _SSL_MODES:
         given.setdefault("sslmode", given.pop("ssl"))
     # An unescaped @ stays, because unknown_parameter takes it for the end of a password.
     query = urlencode(given, safe="@" * ("@" in query), quote_via=quote, errors="surrogateescape")
@@ -142,15 +131,13 @@ def unknown_parameter(url: str, known: Collection[str]) -> str | None:
     for key, value in _parameters(url):
         if key in known or (key, value) == ("ssl", "true"):  # libpq accepts this one from JDBC
             in_password = in_password or key.endswith("password")
-        elif in_password and key not in _OTHER_DRIVERS_PARAMETERS:
+        elif in_password:
             return (
                 "unknown parameter after the password: remove it or, if it is part of the "
                 "password, percent-encode the password (quote it in a connection string)"
             )
         elif re.fullmatch(r"[\w.-]+", key):
-            mode = _SSL_MODES.get(value.lower().replace("_", "-"), "require")
-            hint = _OTHER_DRIVERS_PARAMETERS.get(key, "remove it").format(mode)
-            return f"unknown parameter {key!r}: {hint}"
+            return f"unknown parameter {key!r}: use only the parameters of libpq"
     return None
 
 

@@ -68,21 +68,3 @@ def test_a_role_without_any_grant_is_told_about_the_grant_functions(roles):
 def test_the_worker_log_names_the_grant_function(roles, caplog):
     with alkstore.open(roles.create("producer")) as store, running(store, {"q": print}):
         until(lambda: "; grant the role access with alkstore.grant_worker; " in caplog.text)
-
-
-@pytest.mark.parametrize(
-    ("parameter", "advice"),
-    [
-        ("ssl=require", "use sslmode=require instead"),
-        ("ssl=verify-full", "use sslmode=verify-full instead"),
-        ("ssl=True", "use sslmode=require instead"),
-        ("ssl=false", "use sslmode=disable instead"),
-        ("ssl=secret", "use sslmode=require instead"),
-        ("currentSchema=jobs", "pass schema= or --schema instead"),
-        ("username=ada", "use user= instead"),
-        ("database=app", "use dbname= instead"),
-    ],
-)
-def test_a_parameter_of_another_driver_names_its_replacement(pg_url, parameter, advice):
-    with pytest.raises(alkstore.Unavailable, match=f"{advice}$"):
-        alkstore.open(f"{pg_url}?{parameter}")

@@ -133,9 +133,8 @@ def test_a_connection_string_is_displayed_without_its_password():
 @pytest.mark.parametrize(
     ("target", "reason"),
     [
-        ("postgresql://h/app?schema=public", "unknown parameter 'schema': pass schema="),
+        ("postgresql://h/app?schema=public", "unknown parameter 'schema': use only"),
         (f"postgresql://u:{SECRET}@h/app?sslmode=require&pool=5", "unknown parameter 'pool'"),
-        (f"postgresql://h/app?password={SECRET}&schema=a", "unknown parameter 'schema'"),
         (f"hots=h password={SECRET}", "unknown parameter 'hots'"),
         (f"postgresql://h/app?password=a&{SECRET}=b", "unknown parameter after the password"),
         (f"postgresql://u:a@b?{SECRET}=c@h/app", "unknown parameter after the password"),
