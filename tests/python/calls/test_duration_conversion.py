@@ -44,7 +44,7 @@ def test_the_error_names_the_parameter_and_the_value(convert):
         with pytest.raises(InvalidOption, match=r"^invalid_option: ttl_s must ") as raised:
             convert("ttl_s", value)
         assert str(raised.value).endswith(f", not {value!r}")
-    with pytest.raises(InvalidOption, match="more than 75 digits"):
+    with pytest.raises(InvalidOption, match="roughly 5001 digits"):
         convert("ttl_s", 10**5000)
 
 
