@@ -10,6 +10,7 @@ from queue import SimpleQueue
 from threading import Lock, Thread, get_ident
 from typing import Any
 
+from ...._engines.async_bridge import complete
 from ...._engines.event_loops import new_event_loop
 from ....stop import running_loop
 
@@ -93,10 +94,7 @@ class _Mailbox:
             start()
             while request := requests.get():
                 function, reply = request
-                try:
-                    reply.set_result(function())
-                except BaseException as error:
-                    reply.set_exception(error)
+                complete(reply, function)
         finally:
             with self._lock:
                 self._requests = None
