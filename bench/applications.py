@@ -29,7 +29,7 @@ from bench.comparison.redis import temporary_redis
 from bench.harness import options, report
 from bench.harness.databases import SETTINGS, Postgres
 from bench.harness.rounds import Figures, in_order, ratio
-from bench.peers import ALKSTORE, DJANGO_BACKENDS, Peer, named
+from bench.peers import ALKSTORE, ALKSTORE_DJANGO, PGQUEUER, PROCRASTINATE, Peer
 from tests.harness import releases
 from tests.harness.server import Server
 
@@ -46,15 +46,14 @@ WORKERS = {
     ("django-tasks-db", True): "django db_worker --no-startup-delay",
 }
 PEERS = {
-    **{name: named(name) for name in ("celery", "django-tasks-db", "pgqueuer", "procrastinate")},
-    "dramatiq": Peer(
-        "dramatiq",
-        "",
-        "PostgreSQL",
-        "8 running in each process",
-        redis=True,
-        requirements=("dramatiq[redis]", "django-dramatiq"),
-    ),
+    peer.name: peer
+    for peer in (
+        Peer("celery", redis=True, requirements=("celery[redis]",)),
+        Peer("django-tasks-db", requirements=("django-tasks-db", "psycopg[binary]")),
+        PGQUEUER,
+        PROCRASTINATE,
+        Peer("dramatiq", redis=True, requirements=("dramatiq[redis]", "django-dramatiq")),
+    )
 }
 HTTP_WAITS_S = (0.05, 0.2, 0.125)
 
@@ -289,7 +288,7 @@ def main() -> None:
         parser.error(f"unknown row {unknown[0]!r}; choose from {', '.join(ROWS)}")
     deadline = time.monotonic() + 60 * args.minutes
     installation.create_environment(args.python)
-    installation.install(DJANGO_BACKENDS[0])
+    installation.install(ALKSTORE_DJANGO)
     versions = [
         f"{peer.package} {installation.install(peer)}" for peer in (ALKSTORE, *PEERS.values())
     ]

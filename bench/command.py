@@ -21,7 +21,7 @@ from bench.comparison import installation
 from bench.harness import options, report
 from bench.harness.databases import Database, process_cpu_s, stat, temporary_databases
 from bench.harness.rounds import Figures, interleave, ratio
-from bench.peers import ALKSTORE, DJANGO_BACKENDS
+from bench.peers import ALKSTORE, ALKSTORE_DJANGO
 from tests.harness import releases
 
 COMMAND = "alkstore worker bench.programs.command_app:app"
@@ -173,7 +173,7 @@ def main() -> None:
     names = args.only or list(CASES)
     header, rows = [""], {CASES[name]: [CASES[name].title] for name in names}
     installation.create_environment(args.python)
-    for peer in (ALKSTORE, DJANGO_BACKENDS[0]):
+    for peer in (ALKSTORE, ALKSTORE_DJANGO):
         installation.install(peer)
     with temporary_databases(args.engine, installation.PYTHON) as databases:
         for database in databases:

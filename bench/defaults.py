@@ -14,11 +14,10 @@ from bench.comparison.backlog import Backlog
 from bench.harness import options, report
 from bench.harness.databases import SETTINGS, Postgres
 from bench.harness.rounds import Figures, interleave
-from bench.peers import ALKSTORE_NODE, named
+from bench.peers import ALKSTORE, ALKSTORE_NODE, GRAPHILE, HUEY, PG_BOSS, PGQUEUER, PROCRASTINATE
 from tests.harness.server import Server
 
-TASKS = named("alkstore tasks")
-RIVALS = [named(n) for n in ("graphile-worker", "pg-boss", "pgqueuer", "procrastinate", "huey")]
+RIVALS = [GRAPHILE, PG_BOSS, PGQUEUER, PROCRASTINATE, HUEY]
 BACKLOG = 60_000
 SHORT_ROUNDS = 3  # the wait decides these rates, so they hardly vary
 
@@ -30,8 +29,8 @@ def main() -> None:
     rounds, seconds = (1, 0.2) if args.quick else (args.rounds, 1)
     short_rounds = min(rounds, SHORT_ROUNDS)
     installation.create_environment(args.python)
-    versions = {peer: installation.install(peer) for peer in (TASKS, *RIVALS)}
-    versions = {TASKS: versions[TASKS], ALKSTORE_NODE: versions[TASKS], **versions}
+    versions = {peer: installation.install(peer) for peer in (ALKSTORE, *RIVALS)}
+    versions = {ALKSTORE: versions[ALKSTORE], ALKSTORE_NODE: versions[ALKSTORE], **versions}
     installation.copy_node_package()
     with Server(durable=True, settings=SETTINGS) as server:
         database = Postgres(server)

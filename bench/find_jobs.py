@@ -1,33 +1,25 @@
 """Cost of a page of jobs among a million jobs, as a ratio to its cost among a thousand.
 
-    python -m bench find-jobs [--jobs 1000000] [--engine sqlite] [--work-only]
+    python -m bench find-jobs [--jobs 1000000] [--engine sqlite]
 
 For each mix of jobs, it reads the first two pages of every condition, for one queue and for all
 queues, and a page far into the list. It prints the largest ratio. Work is counted in pages on
-PostgreSQL and in virtual machine steps on SQLite, which machine load does not affect. Times are
-medians of alternating runs. The last columns show the searches that have to read all jobs.
-`--work-only` skips everything that is timed.
+PostgreSQL and in virtual machine steps on SQLite, which machine load does not affect.
 """
 
-import time
-from collections.abc import Callable
 from contextlib import ExitStack
 from functools import partial
-from statistics import median
 
 import alkstore
 from alkstore._ops.connections import connect_views
 from alkstore._ops.jobs.completed_jobs import find_completed
 from alkstore._ops.jobs.job_filter import JobFilter
-from alkstore._ops.jobs.job_search import find_jobs
 from alkstore._ops.views import Views
 from bench.harness import options, report
 from bench.harness.databases import Database, temporary_databases
-from bench.harness.rounds import interleave
 from tests.python.helpers.job_mixes import (
     MIXES,
     PAGE,
-    UNBOUNDED,
     add_history,
     cost,
     deep_page,
@@ -36,17 +28,9 @@ from tests.python.helpers.job_mixes import (
     pages,
 )
 
-ROUNDS = 7
 
-
-def seconds(read: Callable[[], object]) -> float:
-    started_at = time.perf_counter()
-    read()
-    return time.perf_counter() - started_at
-
-
-def compare(mix: str, small: Views, large: Views, work_only: bool) -> list[str]:
-    """Return the cells of a mix's row."""
+def compare(mix: str, small: Views, large: Views) -> str:
+    """Return the largest ratio of a mix, and the list that has it."""
     pairs = [
         (f"{filter.queue} {filter.condition}", *pair)
         for filter in filters(mix)
@@ -56,19 +40,7 @@ def compare(mix: str, small: Views, large: Views, work_only: bool) -> list[str]:
     work, name = max(
         (cost(large, many) / max(cost(small, few), 1), name) for name, few, many in pairs
     )
-    if work_only:
-        return [f"{work:.2f} ({name})", "", "", "", ""]
-    times, slowest = [], 0.0
-    for _, few, many in pairs:
-        few_s, many_s = map(median, interleave([few, many], seconds, ROUNDS).values())
-        times.append(many_s / few_s)
-        slowest = max(slowest, many_s)
-    scan = partial(find_jobs, large, limit=PAGE, time_limit_s=None)
-    search = f"{seconds(partial(scan, JobFilter(payload='absent'))):.1f} s"
-    unbounded = ""
-    if condition := UNBOUNDED.get(MIXES[mix][0]):
-        unbounded = f"{condition}: {seconds(partial(scan, JobFilter(condition=condition))):.1f} s"
-    return [f"{work:.2f}", f"{max(times):.2f}", f"{slowest * 1000:.0f} ms", search, unbounded]
+    return f"{work:.2f} ({name})"
 
 
 def history_work(views: Views) -> list[int]:
@@ -81,7 +53,7 @@ def history_work(views: Views) -> list[int]:
     return work
 
 
-def measure(database: Database, jobs: int, work_only: bool) -> str:
+def measure(database: Database, jobs: int) -> str:
     sizes = {"small": 1000, "large": jobs}
     stores, views, rows = {}, {}, []
     with ExitStack() as stack:
@@ -95,21 +67,19 @@ def measure(database: Database, jobs: int, work_only: bool) -> str:
             for name, count in sizes.items():
                 fill(stores[name], views[name], mix, count)
                 database.vacuum(name)
-            rows.append([mix, *compare(mix, views["small"], views["large"], work_only)])
+            rows.append([mix, compare(mix, views["small"], views["large"])])
         for name, count in sizes.items():
             add_history(stores[name], views[name], 1, count)
             database.vacuum(name)
         pairs = zip(history_work(views["large"]), history_work(views["small"]), strict=True)
-        rows.append(["completed", f"{max(many / few for many, few in pairs):.2f}", "", "", "", ""])
-    columns = ["work ratio", "time ratio", "slowest page", "text search", "unbounded"]
-    return report.table([database.title, *columns], rows)
+        rows.append(["completed", f"{max(many / few for many, few in pairs):.2f}"])
+    return report.table([database.title, "work ratio"], rows)
 
 
 def main() -> None:
     parser = options.parser(__doc__, engine=True)
     parser.add_argument("--jobs", type=options.positive(int), default=1_000_000)
-    parser.add_argument("--work-only", action="store_true")
     args = parser.parse_args()
     with temporary_databases(args.engine) as databases:
         for database in databases:
-            print(measure(database, args.jobs, args.work_only), end="\n\n", flush=True)
+            print(measure(database, args.jobs), end="\n\n", flush=True)

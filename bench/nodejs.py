@@ -8,23 +8,22 @@ the package's figure by the peer's in the same round. CPU time is that of the wo
 It writes its table into docs/performance.md.
 """
 
+import random
 import sys
 import time
 from collections.abc import Callable
 from functools import partial
 
 from bench.comparison import installation
-from bench.comparison.arrivals import times
 from bench.comparison.backlog import CURRENT, Backlog
 from bench.comparison.program import Program
 from bench.harness import options, report
 from bench.harness.databases import SETTINGS, Postgres
 from bench.harness.rounds import Figures, interleave, ratio
-from bench.peers import ALKSTORE_NODE, Peer, named
+from bench.peers import ALKSTORE_NODE, GRAPHILE, PG_BOSS, Peer
 from tests.harness import nodejs
 from tests.harness.server import Server
 
-GRAPHILE, PG_BOSS = named("graphile-worker"), named("pg-boss")
 HANDLERS = 10
 BACKLOG = 60_000
 LONE_RATE = 20  # jobs per second
@@ -37,6 +36,11 @@ RATE_PEERS = {
     "graphile-worker, tuned": (GRAPHILE, "plain"),
     "pg-boss, tuned": (PG_BOSS, "plain"),
 }
+
+
+def times(rate: int, start: float, seconds: float) -> list[float]:
+    """Pick a random time in each interval, so that no polling is in step with them."""
+    return [start + (number + random.random()) / rate for number in range(round(rate * seconds))]
 
 
 class Runner:

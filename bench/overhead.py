@@ -1,4 +1,4 @@
-"""What history, batches and tenants add to a claim and an ack, in CPU instructions.
+"""What history and tenant limits add to a claim and an ack, in CPU instructions.
 
     python -m bench overhead                     # needs valgrind; about two minutes
     python -m bench overhead --against 0.10.0    # ratios to a release

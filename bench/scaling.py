@@ -4,7 +4,7 @@
 
 One client waits for each call, on servers with fsync: through a router with two shards, and
 directly on one of the shards. `--citus` adds a coordinator on which alkstore and citus.sql are
-installed. It prints the tables of docs/operations/router.md.
+installed.
 """
 
 import json

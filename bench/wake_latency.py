@@ -2,7 +2,6 @@
 
     python -m bench wake-latency                                    # 30 minutes
     python -m bench wake-latency --samples 200 --idle-seconds 10    # 6 minutes
-    python -m bench wake-latency --tenants --samples 100            # 1 minute
 
 One process enqueues jobs or publishes events, and another receives them with Queue.consume, a
 Worker or Stream.consume. It uses SQLite with synchronous FULL and NORMAL, and PostgreSQL with
@@ -11,9 +10,6 @@ producer follows a fixed schedule: a job every `--gap-ms` (quiet), or `--rate` j
 
 Idle CPU time is measured just after the last job, later, and while another process makes 200
 unrelated commits a second. The load average and the enqueue time show how busy the machine was.
-
-`--tenants` instead compares a Worker on PostgreSQL without tenants, with 50 that get the jobs in
-turn, and with 10,000 more that each have a delayed job.
 """
 
 import argparse
@@ -23,7 +19,6 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager
-from itertools import cycle
 from multiprocessing import get_context
 from multiprocessing.connection import Connection
 from pathlib import Path
@@ -39,9 +34,6 @@ from tests.harness.server import Server
 REPORT = "report"  # the payload that asks a consumer for its recorded times
 REPORT_WITHIN_S = 60
 COMMITS_PER_S = 200
-DELAYED_JOBS = """
-    SELECT count(alkstore.enqueue(%s || '/tenant=later' || n, '0', delay_s => 86400))
-    FROM generate_series(1, %s::int) n"""
 
 
 class Case(NamedTuple):
@@ -49,13 +41,9 @@ class Case(NamedTuple):
     target: str
     synchronous: str  # ignored on PostgreSQL
     consumer: str
-    tenants: int = 0  # that get the jobs in turn
-    delayed_tenants: int = 0
 
     @property
     def title(self) -> str:
-        if self.tenants:
-            return f"{self.database}, {self.tenants + self.delayed_tenants:,} tenants"
         return f"{self.database}, {self.consumer}"
 
 
@@ -79,7 +67,7 @@ def consume(case: Case, name: str, reports: Connection) -> None:
 
     with alkstore.open(case.target, synchronous=case.synchronous) as store:
         if case.consumer == "Worker":
-            Worker(store, {name: handle}, tenants=case.tenants > 0, stop=stop).run()
+            Worker(store, {name: handle}, stop=stop).run()
         elif case.consumer == "Stream.consume":
             for event in store.stream(name).consume("consumer", batch=10, stop=stop):
                 handle(event)
@@ -110,12 +98,10 @@ class Consumer:
             called_at.append(time.monotonic())
             self._send(number)
             committed_at.append(time.monotonic())
-        started_at: dict[int, float] = {}
-        while len(started_at) < samples:  # a report can overtake the jobs of other tenants
-            self._send(REPORT)
-            if not self._reports.poll(REPORT_WITHIN_S):
-                raise RuntimeError(f"no report within {REPORT_WITHIN_S} s")
-            started_at |= self._reports.recv()
+        self._send(REPORT)
+        if not self._reports.poll(REPORT_WITHIN_S):
+            raise RuntimeError(f"no report within {REPORT_WITHIN_S} s")
+        started_at = self._reports.recv()
         return Latencies(
             [1000 * (c - a) for a, c in zip(called_at, committed_at, strict=True)],
             [1000 * (started_at[number] - c) for number, c in enumerate(committed_at)],
@@ -137,17 +123,8 @@ def consumer(case: Case) -> Iterator[Consumer]:
     with alkstore.open(case.target, synchronous=case.synchronous) as store:
         streams = case.consumer == "Stream.consume"
         send = store.stream(name).publish if streams else store.queue(name).enqueue
-        sender = tenant_sender(store, name, case) if case.tenants else send
-        with closing(Consumer(case, name, sender)) as started:
+        with closing(Consumer(case, name, send)) as started:
             yield started
-
-
-def tenant_sender(store: alkstore.Store, name: str, case: Case) -> Callable[[object], object]:
-    """Enqueue the delayed jobs, and return a function that enqueues for the next tenant."""
-    with store.transaction() as tx:
-        tx.connection.execute(DELAYED_JOBS, [name, case.delayed_tenants])
-    tenants = cycle([store.queue(name).tenant(number) for number in range(case.tenants)])
-    return lambda payload: next(tenants).enqueue(payload)
 
 
 def unrelated_commits(target: str, until: Connection) -> None:
@@ -239,7 +216,6 @@ def main() -> None:
     parser.add_argument("--rate", type=float, default=500, help="jobs a second when busy")
     parser.add_argument("--idle-seconds", type=float, default=60)
     parser.add_argument("--url", help="a PostgreSQL database to install alkstore in")
-    parser.add_argument("--tenants", action="store_true", help="compare tenants with plain jobs")
     args = parser.parse_args()
 
     with ExitStack() as stack:
@@ -251,10 +227,6 @@ def main() -> None:
             args.url = stack.enter_context(Server(durable=True)).url
         alkstore.install(args.url)
         databases.append(("PostgreSQL", args.url, "full"))
-        if args.tenants:
-            sizes = (0, 0), (50, 0), (50, 10_000)
-            measure_latencies([Case(*databases[-1], "Worker", *size) for size in sizes], args)
-            return
         consumers = ("Queue.consume", "Worker", "Stream.consume")
         cases = [[Case(*database, consumer) for consumer in consumers] for database in databases]
         measure_latencies([case for group in cases for case in group], args)

@@ -3,12 +3,7 @@
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from bench.comparison.contestant import (
-    DUPLICATE_JOB,
-    WORKER_TIMEOUT_S,
-    execute_on_jobs,
-    wait_for,
-)
+from bench.comparison.contestant import WORKER_TIMEOUT_S, duplicate_job, wait_for
 from bench.comparison.program import PeerError, Program
 from bench.harness.databases import Postgres
 from bench.peers import Peer
@@ -29,7 +24,7 @@ class Backlog:
         with Program(peer, database.url(CURRENT), workload) as program:
             program.request("connect")
             program.request("enqueue_at", [0], [])
-        execute_on_jobs(peer, database, CURRENT, DUPLICATE_JOB, jobs - 1)
+        duplicate_job(peer, database, CURRENT, jobs - 1)
         database.vacuum(CURRENT)
         database.create(self._full, CURRENT)
 
@@ -43,7 +38,7 @@ class Backlog:
     def rate(self, workload: str, seconds: float) -> float:
         """Return the jobs per second of a worker that has warmed up for at most a second."""
         with self.worker(workload, has_jobs=True) as worker:
-            wait_for([worker], 1, WORKER_TIMEOUT_S)
+            wait_for(worker, 1, WORKER_TIMEOUT_S)
             started_at, first = self._sample(worker, self._jobs * 0.1, 1)
             ended_at, last = self._sample(worker, self._jobs * 0.9, seconds)
         if last == first:
@@ -52,7 +47,7 @@ class Backlog:
 
     def _sample(self, worker: Program, jobs: float, at_most_s: float) -> tuple[float, int]:
         """Like `wait_for`, but ends when a job starts, because some workers pause between jobs."""
-        now, handled = wait_for([worker], jobs, at_most_s)
+        now, handled = wait_for(worker, jobs, at_most_s)
         return (
-            (now, handled) if handled >= jobs else wait_for([worker], handled + 1, WORKER_TIMEOUT_S)
+            (now, handled) if handled >= jobs else wait_for(worker, handled + 1, WORKER_TIMEOUT_S)
         )

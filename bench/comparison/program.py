@@ -34,15 +34,8 @@ class Program:
         )
 
     def request(self, *request: object, timeout_s: float = TIMEOUT_S) -> Any:
-        self.send(*request)
-        return self.receive(timeout_s)
-
-    def send(self, *request: object) -> None:
-        self._request = request[0]
         with suppress(BrokenPipeError):
             print(json.dumps(request), file=self._process.stdin, flush=True)
-
-    def receive(self, timeout_s: float = TIMEOUT_S) -> Any:
         assert self._process.stdout is not None
         timer = Timer(timeout_s, self._process.kill)
         timer.daemon = True
@@ -52,18 +45,14 @@ class Program:
         if not line:
             self._errors.seek(0)
             errors = self._errors.read().strip() or "no response"
-            raise PeerError(f"{self._request}: {errors.splitlines()[-1]}")
+            raise PeerError(f"{request[0]}: {errors.splitlines()[-1]}")
         response = json.loads(line)
         if "error" in response:
-            raise PeerError(f"{self._request}: {response['error']}")
+            raise PeerError(f"{request[0]}: {response['error']}")
         return response["result"]
 
     def cpu_s(self) -> float:
         return process_cpu_s(Path(f"/proc/{self._process.pid}"))
-
-    def peak_memory_mb(self) -> float:
-        status = Path(f"/proc/{self._process.pid}/status").read_text()
-        return int(status.partition("VmHWM:")[2].split()[0]) / 1024
 
     def __enter__(self) -> Self:
         return self
@@ -72,10 +61,3 @@ class Program:
         self._process.kill()
         self._process.communicate()
         self._errors.close()
-
-
-def request_all(programs: list[Program], *request: object) -> list[Any]:
-    """Send a request to several programs, which work on it at the same time."""
-    for program in programs:
-        program.send(*request)
-    return [program.receive() for program in programs]

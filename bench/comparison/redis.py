@@ -1,4 +1,4 @@
-"""A temporary Redis server, which is Celery's broker."""
+"""A temporary Redis server, which is the broker of Celery and Dramatiq."""
 
 import shutil
 import subprocess
@@ -8,7 +8,6 @@ from contextlib import contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from bench.harness.databases import process_cpu_s
 from tests.harness.server import free_port
 
 # The log is flushed once a second. No snapshot or rewrite starts during a measurement.
@@ -28,8 +27,8 @@ save ""
 class Redis:
     """A server's numbered databases, by name."""
 
-    def __init__(self, folder: Path, port: int, pid: int) -> None:
-        self._folder, self._port, self._pid = folder, port, pid
+    def __init__(self, folder: Path, port: int) -> None:
+        self._folder, self._port = folder, port
         self._numbers: dict[str, int] = {}
 
     def url(self, name: str) -> str:
@@ -42,23 +41,6 @@ class Redis:
             source = self._numbers[template]
             for key in self._call(source, "KEYS", "*").split():
                 self._call(source, "COPY", key, key, "DB", str(number))
-
-    def vacuum(self, name: str) -> None:
-        pass  # Redis keeps no old versions
-
-    @contextmanager
-    def flushing_every_write(self) -> Iterator[None]:
-        self._call(0, "CONFIG", "SET", "appendfsync", "always")
-        try:
-            yield
-        finally:
-            self._call(0, "CONFIG", "SET", "appendfsync", "everysec")
-
-    def cpu_s(self) -> float:
-        return process_cpu_s(Path(f"/proc/{self._pid}"))
-
-    def version(self) -> str:
-        return self._call(0, "INFO", "server").partition("redis_version:")[2].split()[0]
 
     def _call(self, number: int, *command: str) -> str:
         client = ["redis-cli", "-e", "-s", str(self._folder / "socket"), "-n", str(number)]
@@ -79,7 +61,7 @@ def temporary_redis() -> Iterator[Redis]:
         with subprocess.Popen(["setpriv", "--pdeathsig", "KILL", link, file]) as server:
             try:
                 _wait_until_ready(server, folder / "log")
-                yield Redis(folder, port, server.pid)
+                yield Redis(folder, port)
             finally:
                 server.kill()
 

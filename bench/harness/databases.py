@@ -95,9 +95,6 @@ class Sqlite:
         with self.connect(name) as connection:
             connection.execute("PRAGMA wal_checkpoint(TRUNCATE)")
 
-    def checkpoint(self) -> None:
-        pass  # each file is checkpointed before it is copied
-
     def cpu_s(self) -> float:
         return 0  # SQLite runs in the client's process
 

@@ -45,17 +45,13 @@ def setting(python: str | Path) -> str:
     return f"{date.today():%-d %B %Y}, {cores}, {memory:.0f} GB, {system}, {describe(python)}"
 
 
-def save(file: str, text: str) -> None:
-    RESULTS.mkdir(parents=True, exist_ok=True)
-    (RESULTS / file).write_text(text)
-
-
 def publish(name: str, text: str, *, to_page: bool, page: Path = DETAILS) -> None:
     """Save a result in build/bench and, with `to_page`, between its marks in the page.
 
     `name` is what follows `python -m bench` in the first mark.
     """
-    save(re.sub(r"\W+", "-", name) + ".md", text + "\n")
+    RESULTS.mkdir(parents=True, exist_ok=True)
+    (RESULTS / f"{name}.md").write_text(text + "\n")
     if to_page:
         before, begin, rest = page.read_text().partition(BEGIN.format(name))
         _, end, after = rest.partition(END)

@@ -5,11 +5,11 @@ import time
 import huey
 from huey.storage import PostgresStorage, SqliteStorage
 
-from .protocol import DEFAULTS, HANDLERS, RETRY_DELAY_S, WAIT_S, serve
+from .protocol import DEFAULTS, QUEUE, RETRY_DELAY_S, WAIT_S, serve
 
 
 class NormalSqliteStorage(SqliteStorage):
-    """Has the same durability as the other SQLite queues."""
+    """Has the same durability as alkstore has here."""
 
     def _create_connection(self):
         connection = super()._create_connection()
@@ -22,31 +22,24 @@ def create_huey(url, handle=None):
         storage = {"storage_class": PostgresStorage, "dsn": url}
     else:
         storage = {"storage_class": NormalSqliteStorage, "filename": url, "timeout": 30}
-    queue = huey.Huey("q", results=DEFAULTS, **storage)
+    queue = huey.Huey(QUEUE, results=DEFAULTS, **storage)
 
     def job(at):
         if WAIT_S:
             time.sleep(WAIT_S)
         handle(at)
 
-    def timed(at, number=None, seconds=0):
-        handle(at, number)
-        if seconds:
-            time.sleep(seconds)
-
     declare = queue.task(name="job", retries=1, retry_delay=RETRY_DELAY_S)
-    return queue, declare(timed if DEFAULTS and not WAIT_S else job)
+    return queue, declare(job)
 
 
-def producer(url, _queue):
+def producer(url):
     _, job = create_huey(url)
-    return job, None, lambda payloads: [job(**payload) for payload in payloads]
+    return job
 
 
 def work(url, handle):
     options = {} if DEFAULTS else {"workers": 10, "periodic": False}
-    if HANDLERS:
-        options["workers"] = HANDLERS
     consumer = create_huey(url, handle)[0].create_consumer(**options)
     consumer._set_signal_handlers = lambda: None  # they need the main thread
     consumer.run()

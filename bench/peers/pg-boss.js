@@ -1,6 +1,6 @@
 // pg-boss with NOTIFY. It fetches batches of 100 without a pause while they are full.
 const { PgBoss } = require("pg-boss");
-const { DEFAULTS, HANDLERS, QUEUES, WAIT_S, serve, sleep } = require("./protocol.js");
+const { DEFAULTS, QUEUE, WAIT_S, serve, sleep } = require("./protocol.js");
 
 async function start(url) {
   const boss = new PgBoss(DEFAULTS ? url : { connectionString: url, useListenNotify: true });
@@ -11,31 +11,18 @@ async function start(url) {
 serve({
   install: async (url) => {
     const boss = await start(url);
-    for (const queue of QUEUES) await boss.createQueue(queue, DEFAULTS ? {} : { notify: true, retryDelay: 3600 });
+    await boss.createQueue(QUEUE, DEFAULTS ? {} : { notify: true, retryDelay: 3600 });
   },
-  producer: async (url, queue) => {
+  producer: async (url) => {
     const boss = await start(url);
-    return [
-      (at) => boss.send(queue, { at }),
-      (jobs) => boss.insert(queue, Array(jobs).fill({ data: { at: 0 } })),
-    ];
+    return (at) => boss.send(QUEUE, { at });
   },
   work: async (url, handle) => {
     const boss = await start(url);
-    const options = DEFAULTS ? {} : { batchSize: HANDLERS || 100, burstWhenBatchFull: true };
-    for (const queue of QUEUES) {
-      await boss.work(queue, options, async (jobs) => {
-        if (WAIT_S) await sleep(WAIT_S); // all jobs of the batch wait at the same time
-        const failed = []; // an error that left this function would fail the whole batch
-        for (const job of jobs) {
-          try {
-            handle(job.data.at);
-          } catch {
-            failed.push(job.id);
-          }
-        }
-        if (failed.length) await boss.fail(queue, failed);
-      });
-    }
+    const options = DEFAULTS ? {} : { batchSize: 100, burstWhenBatchFull: true };
+    await boss.work(QUEUE, options, async (jobs) => {
+      if (WAIT_S) await sleep(WAIT_S); // all jobs of the batch wait at the same time
+      for (const job of jobs) handle(job.data.at);
+    });
   },
 });

@@ -1,15 +1,14 @@
-"""procrastinate with 100 concurrent jobs, configured to delete successful jobs."""
+"""procrastinate, which is measured only with its default options."""
 
 import asyncio
 
 import procrastinate
 
-from .protocol import DEFAULTS, HANDLERS, RETRY_DELAY_S, WAIT_S, serve
+from .protocol import QUEUE, RETRY_DELAY_S, WAIT_S, serve
 
 
 async def open_app(url):
-    pool = {} if DEFAULTS else {"max_size": 12}
-    app = procrastinate.App(connector=procrastinate.PsycopgConnector(conninfo=url, **pool))
+    app = procrastinate.App(connector=procrastinate.PsycopgConnector(conninfo=url))
     await app.open_async()
     return app
 
@@ -18,12 +17,9 @@ async def install(url):
     await (await open_app(url)).schema_manager.apply_schema_async()
 
 
-async def producer(url, queue):
-    job = (await open_app(url)).configure_task("job", queue=queue)
-    return (
-        lambda at: job.defer_async(at=at),
-        lambda jobs: job.batch_defer_async(*[{"at": 0}] * jobs),
-    )
+async def producer(url):
+    job = (await open_app(url)).configure_task("job", queue=QUEUE)
+    return lambda at: job.defer_async(at=at)
 
 
 async def work(url, handle):
@@ -35,8 +31,7 @@ async def work(url, handle):
             await asyncio.sleep(WAIT_S)
         handle(at)
 
-    options = {} if DEFAULTS else {"concurrency": HANDLERS or 100, "delete_jobs": "successful"}
-    await app.run_worker_async(install_signal_handlers=False, **options)
+    await app.run_worker_async(install_signal_handlers=False)
 
 
 serve(install, producer, work)
