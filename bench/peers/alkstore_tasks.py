@@ -10,7 +10,7 @@ from .protocol import DEFAULTS, QUEUE, RETRY_DELAY_S, WAIT_S, serve
 
 
 def create_app(url, handle=None):
-    # On SQLite, this is the durability that Huey has by default.
+    # On SQLite, commits do not wait for the disk. Huey's program has the same setting.
     app = App(url, name="bench", synchronous="normal")
 
     def job(at: float) -> None:
