@@ -24,12 +24,13 @@ BEGIN
   IF stored IS NOT NULL THEN
     RAISE EXCEPTION 'the installer has overwritten this router, which now stores rows that no shard has: %', stored
       USING ERRCODE = 'object_not_in_prerequisite_state',
-            HINT = 'Nothing was changed. Let the jobs finish, copy and delete the remaining rows, and run front.sql again. '
-              'See "Recovering an overwritten router" in the manual.';
+            HINT = 'Nothing was changed. Stop the producers, let the jobs finish, copy and delete the remaining rows, and run front.sql again. '
+              'Then add the copied jobs, schedules and events through the router.';
   ELSIF FOUND THEN
     DROP PROCEDURE IF EXISTS alkstore.run_jobs;
     RAISE WARNING 'the installer had overwritten this router, and changes made meanwhile did not reach the shards'
-      USING HINT = 'Repeat any changes to limits, pauses and settings, and any erasure of a tenant.';
+      USING HINT = 'Repeat any changes to limits, pauses and settings, and any erasure of a tenant. '
+        'History, results and idempotency keys from that period stay in the router''s tables, where calls no longer read or erase them.';
   END IF;
 END $$;
 $script$;
