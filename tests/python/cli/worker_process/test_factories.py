@@ -54,10 +54,10 @@ def test_the_lifespan_of_a_factorys_app_surrounds_its_jobs(project, options):
 @pytest.mark.parametrize(
     ("reference", "status", "message"),
     [
-        ("shop:create_app", 1, "if it creates the App, pass 'shop:create_app()'"),
+        ("shop:create_app", 1, "call a factory as MODULE:FUNCTION()"),
         ("shop:broken()", 1, "LookupError: no settings"),
         ("shop:nothing()", 1, "a factory must return the App"),
-        ("shop:create_app('test')", 2, "a factory is called without arguments"),
+        ("shop:create_app('test')", 2, "expected MODULE:NAME or MODULE:FUNCTION()"),
     ],
 )
 def test_a_mistake_in_a_factory_is_explained(project, reference, status, message):
