@@ -2,12 +2,10 @@
 
 from argparse import ArgumentTypeError
 from collections.abc import Callable
-from contextlib import closing
 from functools import cache
 from typing import Any
 
 import click
-import sqlite_utils
 lazy from sqlite_utils.cli import output_options, query  # that module calls commands()
 
 from .._engines.installers import SCHEMA_VERSION
@@ -134,14 +132,13 @@ def limits(path: str, queue: str | None, **output: Any) -> None:
 
 
 def _print_view(path: str, view: str, queue: str | None, output: dict[str, Any]) -> None:
-    _check_installed(path)
     sql = f"SELECT * FROM {view} WHERE :value IS NULL OR queue = :value"
-    _print_query(path, sql, queue, output)
+    with connect_views(path, "alkstore"):  # it checks the installation
+        _print_query(path, sql, queue, output)
 
 
 def _print_jobs(path: str, view: str, filter: JobFilter, output: dict[str, Any]) -> None:
     """Print the rows of a view for the matching jobs, in the order of `alkstore jobs`."""
-    _check_installed(path)
     with connect_views(path, "alkstore") as views:
         pages = find_pages(views, filter, page_size=_PAGE_SIZE)
         job_ids = ",".join({str(job["job_id"]): None for page in pages for job in page.jobs})
@@ -151,15 +148,6 @@ def _print_jobs(path: str, view: str, filter: JobFilter, output: dict[str, Any])
         CROSS JOIN (SELECT * FROM {view} WHERE job_id IN ({job_ids})) j ON j.job_id = i.value
         ORDER BY i.key"""
     _print_query(path, sql, f"[{job_ids}]", output)
-
-
-def _check_installed(path: str) -> None:
-    with closing(sqlite_utils.Database(path)) as database:
-        views = database.view_names()
-    if "alkstore_version" not in views:
-        raise click.ClickException(
-            f"alkstore is not installed in {path}; run: sqlite-utils alkstore install {path}"
-        )
 
 
 def _print_query(path: str, sql: str, value: str | None, output: dict[str, Any]) -> None:
