@@ -36,7 +36,6 @@ class Case(NamedTuple):
     task: str = "job"
     shared_limit: int = 10  # for all tenants together; each may run two jobs at once
     release: str | None = None  # its package and schema replace those of the checkout
-    conn_max_age: int = 0  # Django's setting
 
 
 class Result(NamedTuple):
@@ -58,10 +57,6 @@ CASES = {
         "The same with 50 handlers", f"{COMMAND} --concurrency 50", 3000, 100, "result", 50
     ),
     "django": Case("`manage.py alkstore_worker`", DJANGO, 1500, task="__main__.job"),
-    "django-query": Case("The same with one query", DJANGO, 500, task="__main__.query"),
-    "django-persistent": Case(
-        "The same with `CONN_MAX_AGE`", DJANGO, 1500, task="__main__.query", conn_max_age=600
-    ),
 }
 
 
@@ -100,7 +95,6 @@ def measure(database: Database, scale: float, case: Case) -> Result:
     margin = tasks // 10  # warms the worker up, and keeps it busy during the last reading
     environment = environment_of(case.release) | {
         "BENCH_URL": database.url("command"),
-        "BENCH_CONN_MAX_AGE": str(case.conn_max_age),
         "BENCH_MARKS": f"{margin} {margin + tasks}",
         "BENCH_SHARED_LIMIT": str(case.shared_limit) if case.tenants else "",
     }

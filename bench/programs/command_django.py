@@ -1,17 +1,14 @@
-"""The Django project of `python -m bench command`: its settings, its tasks and its manage.py."""
+"""The Django project of `python -m bench command`: its settings, its task and its manage.py."""
 
 import os
 
 import django
 from django.conf import settings
 from django.core.management import execute_from_command_line
-from django.db import connection
 from django.tasks import task
 from psycopg.conninfo import conninfo_to_dict
 
 from bench.programs.command_marks import count_task
-
-CONN_MAX_AGE = int(os.environ.get("BENCH_CONN_MAX_AGE", 0))
 
 
 def database(url: str) -> dict[str, object]:
@@ -24,22 +21,16 @@ def database(url: str) -> dict[str, object]:
 
 
 settings.configure(
-    DATABASES={"default": database(os.environ["BENCH_URL"]) | {"CONN_MAX_AGE": CONN_MAX_AGE}},
+    DATABASES={"default": database(os.environ["BENCH_URL"])},
     INSTALLED_APPS=["alkstore.django"],
     TASKS={"default": {"BACKEND": "alkstore.django.tasks.AlkstoreBackend"}},
 )
 django.setup()
 
 
+@task
 def job(at: float) -> None:
     count_task()
 
 
-def query(at: float) -> None:
-    with connection.cursor() as cursor:
-        cursor.execute("SELECT 1")
-    count_task()
-
-
-job, query = task(job), task(query)
 execute_from_command_line()
