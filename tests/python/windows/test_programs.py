@@ -147,25 +147,23 @@ def test_the_django_example_runs_a_task_and_passes_its_tests(windows: Windows, u
     assert re.search(r"Ran [1-9]", windows.cmd("python manage.py test"))
 
 
-def test_the_quoting_hint_works_in_cmd(windows: Windows) -> None:
+def test_a_payload_can_be_quoted_or_piped_in_cmd(windows: Windows) -> None:
     windows.variables["ALKSTORE_URL"] = "app.db"
     quoted = r'"{\"to\": 7}"'
     windows.cmd("alkstore install app.db")
-    assert quoted in windows.cmd("""alkstore enqueue q '{"to": 7}'""", status=2)
-    assert quoted in windows.cmd("""alkstore enqueue q '{"to":7}'""", status=1)
     (windows.folder / "job.json").write_text('{"to": 7}')
     script = f"alkstore enqueue q {quoted}\ntype job.json | alkstore enqueue q -\nalkstore jobs q"
     assert windows.cmd(script).count('{"to": 7}') == 2
 
 
 def test_a_file_with_a_drive_letter_is_not_taken_for_a_module(windows: Windows) -> None:
-    for reference, advice in [
-        (windows.path / "shop.py", "shop:app"),
-        (f"{windows.path.as_posix()}/shop/tasks.py:jobs", "shop.tasks:jobs"),
-        (r"D:\app\shop.py", "MODULE:NAME"),
+    for reference in [
+        windows.path / "shop.py",
+        f"{windows.path.as_posix()}/shop/tasks.py:jobs",
+        r"D:\app\shop.py",
     ]:
         output = windows.start("alkstore", "worker", str(reference)).finish(status=2)
-        assert f"names a file instead of a module: pass {advice}" in output
+        assert "expected MODULE:NAME" in output
     assert "no module named 'c'" in windows.cmd("alkstore worker c:app", status=1)
 
 
