@@ -13687,7 +13687,8 @@ FROM (
   GROUP BY d.base, d.reason) r
 GROUP BY r.base;
 
--- The finding about failing jobs, for ../doctor.sql. The contract''s clause doctor-failing has the thresholds.
+-- The finding about failing jobs, for ../doctor.sql. The last WHERE has its thresholds: 40\x25 of a task''s attempts or 90\x25 of a
+-- queue''s fail, three jobs fail again, or 50 failed jobs fill half of their range of IDs, whose gaps stand for successful jobs.
 --
 -- Successful jobs leave no row, and check-ins are optional. The live jobs must therefore be evidence enough, and check-ins add the
 -- share of attempts that fail.

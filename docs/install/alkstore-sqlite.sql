@@ -8327,7 +8327,7 @@ FROM (
   FROM found)
 WHERE position <= 20;
 
--- The finding about failing jobs, for ../doctor.sql. The contract's clause doctor-failing has the thresholds.
+-- The finding about failing jobs, for ../doctor.sql. PostgreSQL's file of this name explains the thresholds.
 --
 -- Successful jobs leave no row, and check-ins are optional. The live jobs must therefore be evidence enough, and check-ins add the
 -- share of attempts that fail.
