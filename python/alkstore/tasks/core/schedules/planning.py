@@ -1,4 +1,8 @@
-"""Computes which run times of a task's calendar to store. It does not use the database."""
+"""Computes which run times of a task's calendar to store. It does not use the database.
+
+A scheduler that adds no run times, such as pg_cron, can fire first after an outage that outlasted
+the stored times. The stored runs and the later ones are then made up separately.
+"""
 
 from datetime import datetime, timedelta
 from itertools import islice, takewhile
