@@ -74,7 +74,8 @@ def statements(log: str, database: str) -> Counter[str]:
 
 def main() -> None:
     options.parser(__doc__).parse_args()
-    settings = {"log_statement": "all", "log_line_prefix": "%d "}
+    # Autovacuum would add the WAL of cleaning up after the installations.
+    settings = {"log_statement": "all", "log_line_prefix": "%d ", "autovacuum": "off"}
     with Server(settings=settings) as server, ExitStack() as stack:
         for name in CASES:
             server.psql(f"CREATE DATABASE {name}")
