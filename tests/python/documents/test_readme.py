@@ -106,7 +106,8 @@ def test_the_map_of_the_package_gives_the_size_of_the_binding() -> None:
     files = set(package.rglob("*.py"))
     binding = {f for f in files if f.relative_to(package).with_suffix("").parts[0] in BINDING}
     top = {file for file in binding if file.parent == package}
-    stated = re.findall(r"([\d,]+) (?:lines of|more for) ", (package.parent / "README.md").read_text())
+    page = (ROOT / "python/README.md").read_text()
+    stated = re.findall(r"([\d,]+) (?:lines of|more for) ", page)
     sizes = [lines_of_code(part) for part in (top, binding - top, files - binding)]
     assert [int(size.replace(",", "")) for size in stated] == pytest.approx(sizes, rel=0.1)
 
