@@ -16,7 +16,7 @@ PAGE = read("guides/tasks", "python", "sql")
 
 @pytest.fixture
 def page(target):
-    with loaded(PAGE, target) as page:
+    with loaded(f"{PAGE} grant_viewer", target) as page:  # for enqueued()
         yield page
 
 
