@@ -155,5 +155,5 @@ def test_shutdown_at_any_moment_loses_no_ack_and_leaves_no_job_claimed() -> None
 
 def stop_at(number: int, begun: list[int], stop: StopToken, job: JobHandle) -> None:
     begun.append(job.id)
-    if len(begun) == number:
+    if len(begun) >= number:  # another handler can append before this one counts
         stop.set()
