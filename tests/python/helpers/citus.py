@@ -1,7 +1,4 @@
-"""Stand-ins for Citus's functions on plain PostgreSQL, which record their calls.
-
-The stand-in for a shard move only takes the shard's lock.
-"""
+"""Stand-ins for Citus's functions on plain PostgreSQL, which record their calls."""
 
 CITUS = """
     SET allow_system_table_mods = on;
@@ -17,13 +14,7 @@ CITUS = """
     CREATE FUNCTION pg_catalog.get_shard_id_for_distribution_column(regclass)
     RETURNS bigint LANGUAGE sql AS 'SELECT shardid FROM pg_dist_shard WHERE logicalrelid = $1';
     CREATE FUNCTION pg_catalog.lock_shard_metadata(int, bigint[])
-    RETURNS void LANGUAGE sql AS 'SELECT pg_advisory_xact_lock_shared($2[1])';
-    CREATE VIEW pg_catalog.pg_dist_placement AS SELECT shardid, 1 AS groupid FROM pg_dist_shard;
-    CREATE VIEW pg_catalog.pg_dist_node (nodeid, groupid, noderole, shouldhaveshards) AS
-    VALUES (1, 1, 'primary', true), (2, 2, 'primary', true);
-    CREATE PROCEDURE pg_catalog.citus_cleanup_orphaned_resources() LANGUAGE sql AS '';
-    CREATE FUNCTION pg_catalog.citus_move_shard_placement(bigint, int, int, text)
-    RETURNS void LANGUAGE sql AS 'SELECT pg_advisory_xact_lock($1)';
+    RETURNS void LANGUAGE sql AS '';
     CREATE VIEW pg_catalog.pg_dist_local_group AS SELECT 2 AS groupid;
     CREATE FUNCTION pg_catalog.run_command_on_workers(text)
     RETURNS TABLE (nodename text, nodeport int, success boolean, result text) LANGUAGE plpgsql AS $$

@@ -1,4 +1,4 @@
-"""Installations on the Citus cluster that `make test-citus` names, or else on stand-ins."""
+"""Installations on the Citus cluster that `make test-citus` names."""
 
 import os
 import secrets
@@ -13,12 +13,9 @@ import alkstore
 from tests.harness import releases
 from tests.harness.features import use_every_feature
 from tests.harness.releases import ROOT
-from tests.harness.server import Server
-from tests.python.helpers.citus import CITUS
 from tests.python.helpers.commands import run
 from tests.python.helpers.roles import KINDS, PASSWORD
 
-CITUS_URL = os.environ.get("ALKSTORE_CITUS_URL")
 _numbers = count()
 
 
@@ -92,7 +89,7 @@ class Cluster:
         primaries = """
             SELECT nodename, nodeport FROM pg_dist_node
             WHERE noderole = 'primary' AND groupid > 0"""
-        nodes = self.admin.execute(primaries).fetchall() if CITUS_URL else []
+        nodes = self.admin.execute(primaries).fetchall()
         servers = [{}, *({"host": host, "port": port} for host, port in nodes)]
 
         def add_citus():
@@ -111,12 +108,7 @@ class Cluster:
             later = copy(self)  # All databases share the roles.
             later.url, later.admin = url, stack.enter_context(psycopg.connect(url, autocommit=True))
             later.admin.execute(f"GRANT CREATE ON DATABASE {self.prefix} TO {self.prefix}_owner")
-            yield later, add_citus if CITUS_URL else later.add_stand_ins
-
-    def add_stand_ins(self):
-        self.admin.execute(CITUS)
-        self.admin.execute("GRANT ALL ON pg_dist_partition TO PUBLIC")
-        self.admin.execute(f"ALTER ROLE {self.prefix}_owner SUPERUSER")  # for citus.* settings
+            yield later, add_citus
 
     def close(self):
         database = self.admin.info.dbname
@@ -159,12 +151,5 @@ class Site:
         return {table for schema, _, table in tables if schema == self.schema} - {"_two_phase"}
 
 
-@contextmanager
 def open_cluster():
-    if CITUS_URL:
-        with closing(Cluster(CITUS_URL)) as cluster:
-            yield cluster
-        return
-    with Server() as server, closing(Cluster(server.url)) as cluster:
-        cluster.add_stand_ins()
-        yield cluster
+    return closing(Cluster(os.environ["ALKSTORE_CITUS_URL"]))

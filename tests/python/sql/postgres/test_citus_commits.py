@@ -1,7 +1,4 @@
-"""[tx-enqueue] On Citus, a COMMIT that fails on the coordinator changes nothing on a node.
-
-Without the cluster of `make test-citus`, stand-ins check only the tests themselves.
-"""
+"""[tx-enqueue] On Citus, a COMMIT that fails on the coordinator changes nothing on a node."""
 
 from contextlib import contextmanager
 
@@ -11,7 +8,7 @@ import pytest
 from alkstore._engines.installers import installer
 from tests.harness.releases import ROOT, read_file
 from tests.python.helpers.sample_calls import BEFORE, SAMPLES
-from tests.python.sql.citus_cluster import CITUS_URL, execute, open_cluster
+from tests.python.sql.citus_cluster import execute, open_cluster
 from tools.lint.citus import MOVED
 
 pytestmark = pytest.mark.slow
@@ -80,7 +77,6 @@ def test_an_empty_claim_prepares_no_transaction(cluster):
         assert last - first < 25  # background processes use some
 
 
-@pytest.mark.skipif(not CITUS_URL, reason="needs the nodes of `make test-citus`")
 def test_a_routed_enqueue_does_not_survive_a_failed_commit(cluster):
     with cluster.new_database() as (later, add_citus):
         add_citus()

@@ -1,6 +1,6 @@
 """Calls and workers while Citus moves the job tables to another node.
 
-`make test-citus` needs two nodes with wal_level = logical for these. Otherwise they use stand-ins.
+`make test-citus` needs two nodes with wal_level = logical for these.
 """
 
 import threading
