@@ -24,6 +24,21 @@ def command_line(pid: int) -> str:
     return _read(pid, "cmdline").replace("\0", " ").strip() if HAS_PROC else _ps(pid, "args")
 
 
+def descendants(pid: int) -> set[int]:
+    """Return the process's children, their children, and so on."""
+    if HAS_PROC:
+        pids = [int(name) for name in os.listdir("/proc") if name.isdigit()]
+        stats = {each: _read(each, "stat").rpartition(") ")[2].split() for each in pids}
+        parents = {each: int(fields[1]) for each, fields in stats.items() if fields}
+    else:
+        lines = subprocess.check_output(["ps", "-A", "-o", "pid=", "-o", "ppid="]).splitlines()
+        parents = dict(map(int, line.split()) for line in lines)
+    found, generation = set[int](), {pid}
+    while generation := {each for each, parent in parents.items() if parent in generation} - found:
+        found |= generation
+    return found
+
+
 def _read(pid: int, name: str) -> str:
     with suppress(FileNotFoundError, ProcessLookupError):
         return Path(f"/proc/{pid}/{name}").read_text(errors="replace")
