@@ -14,23 +14,38 @@ POOL = "const pool = connect();"
 ACCOUNTS = "CREATE TABLE account (name text PRIMARY KEY DEFERRABLE INITIALLY DEFERRED)"
 
 
-def sign_up_twice(heading):
-    """Return a program that runs the guide's recipe twice, and prints whether each has worked."""
-    lines = snippet(heading).splitlines()
-    body = "\n".join(line for line in lines if not line.startswith("import"))
-    return f"""
-        async function signUp(name) {{ {body} }}
-        for (const _ of [1, 2]) {{
-          const done = signUp("Zoë");
-          console.log(await done.then(() => true, () => false));
-        }}"""
+def guides_recipe():
+    """Return a program that makes the guide's `pool`, and has the rest as `signUp(name)`."""
+    _imports, pool, body = snippet("Enqueue a job").split("\n\n")
+    return f"{pool}\nasync function signUp(name) {{ {body} }}"
 
 
 @on_postgres
-def test_enqueue_joins_the_clients_transaction(run_node, store, select):
+def test_enqueue_joins_the_clients_transaction(run_node, store, target, select):
     execute(store, ACCOUNTS)
-    assert run_node(POOL + sign_up_twice("Enqueue a job")) == ("true\nfalse\n", "")
+    code = f"""{guides_recipe()}
+        for (const _ of [1, 2]) console.log(await signUp("Zoë").then(() => true, () => false));
+        await pool.end();"""
+    assert run_node(code, DATABASE_URL=target) == ("true\nfalse\n", "")
     assert select("payload::text, max_attempts", "jobs") == [('{"name":"Zoë"}', 20)]
+
+
+@on_postgres
+def test_the_guides_pool_survives_the_loss_of_its_connections(run_node, store, target, select):
+    execute(store, ACCOUNTS)
+    code = f"""{guides_recipe()}
+        const [idle, busy] = [await pool.connect(), await pool.connect()];
+        idle.release();
+        for (const client of [idle, busy]) {{
+          const ended = new Promise((resolve) => client.once("end", resolve));
+          await rowsOf(`SELECT pg_terminate_backend(${{client.processID}})`);
+          await ended;
+        }}
+        busy.release();
+        await signUp("Zoë");
+        await pool.end();"""
+    assert "terminating connection" in run_node(code, DATABASE_URL=target)[1]
+    assert select("payload::text", "jobs") == [('{"name":"Zoë"}',)]
 
 
 @on_sqlite
