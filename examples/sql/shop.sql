@@ -24,7 +24,9 @@ CREATE FUNCTION shop.enqueue_order() RETURNS trigger
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = ''
 AS $$
 BEGIN
-  PERFORM alkstore.enqueue('orders/tenant=' || NEW.customer_id, json_build_object('task', 'reserve', 'order', NEW.id));
+  PERFORM alkstore.enqueue(
+    'orders/tenant=' || NEW.customer_id, json_build_object('task', 'reserve', 'order', NEW.id),
+    max_attempts => 20);  -- about six hours of retries
   RETURN NULL;
 END $$;
 REVOKE EXECUTE ON FUNCTION shop.enqueue_order FROM PUBLIC;
@@ -54,7 +56,7 @@ BEGIN
       o.status := 'needs approval';
       PERFORM alkstore.enqueue(
         queue, json_build_object('task', 'decide', 'order', o.id, 'approved', false),
-        unique_key => 'approve ' || o.id, delay_s => 86400);
+        unique_key => 'approve ' || o.id, delay_s => 86400, max_attempts => 20);
     END IF;
   WHEN 'decide' THEN
     IF (payload ->> 'approved')::boolean THEN
@@ -80,4 +82,4 @@ AS $$
 $$;
 REVOKE EXECUTE ON FUNCTION shop.approve FROM PUBLIC;
 
-SELECT alkstore.schedule('shop report', '@every 1h', 'orders', '{"task": "report"}');
+SELECT alkstore.schedule('shop report', '@every 1h', 'orders', '{"task": "report"}', unique_key => 'report');

@@ -1,4 +1,4 @@
-"""examples/sql and its guide, run by roles that have only the documented grants."""
+"""examples/sql, its guide and its operations page, run by roles that have only the documented grants."""
 
 import os
 import re
@@ -12,7 +12,7 @@ from psycopg import errors, sql
 
 import alkstore
 from tests.harness.server import Server
-from tests.python.documents.guides import DOCS, read, run_sql
+from tests.python.documents.guides import DOCS, for_engine, read, run_sql
 from tests.python.helpers.manual import blocks
 from tests.python.helpers.roles import Roles
 from tests.python.helpers.waiting import until
@@ -23,7 +23,8 @@ ROOT = DOCS.parent
 EXAMPLE = ROOT / "examples/sql"
 PAGE = read("guides/sql-application", "sql", "sh")
 [INSTALL] = blocks(PAGE, "sh")
-SETUP, ORDER, RESULTS, TRIGGER, SQLITE, CRON, DRAIN = blocks(PAGE, "sql")
+SETUP, ORDER, RESULTS, TRIGGER, SQLITE, CRON, NIGHTLY, DRAIN, SHIP = blocks(PAGE, "sql")
+DIAGNOSE, RENAME, CALLS, SECOND_CALL = blocks(read("operations/run-jobs", "sql"), "sql")
 
 RUN = "CALL alkstore.run_jobs('q', 'handle', until_idle => true)"
 STATUSES = "SELECT status FROM shop.orders ORDER BY id"
@@ -122,6 +123,19 @@ def test_an_order_is_approved_or_times_out(shop, admin):
     assert column(shop, "SELECT max(confirmed_orders) FROM shop.reports") == [3]
 
 
+def test_a_handler_ships_postpones_or_fails_an_order(shop):
+    shop.execute(ORDER + SHIP)
+    shop.execute(DRAIN)
+    shop.execute("""
+        SELECT alkstore.enqueue('shipping', json_build_object('order', n))
+        FROM generate_series(1, 3) n""")
+    shop.execute("CALL alkstore.run_jobs('shipping', 'shop.ship', until_idle => true)")
+    jobs = """
+        SELECT concat_ws(' ', queue, payload -> 'order', condition) FROM alkstore.jobs
+        WHERE queue !~ '^orders' ORDER BY job_id"""
+    assert column(shop, jobs) == ["shipping 2 delayed", "shipping 3 dead", "parcels 1 ready"]
+
+
 def test_a_role_without_grants_on_alkstore_orders_and_approves(shop, roles):
     with connect(roles.create()) as clerk:
         grant(shop, "USAGE ON SCHEMA shop", clerk)
@@ -165,9 +179,8 @@ def test_failing_jobs_are_retried_and_dead_lettered_without_effects(admin, worke
     for expected, error in zip(failures.values(), column(admin, dead), strict=True):
         assert expected in error
     assert column(admin, "SELECT role FROM effects") == [worker.info.user]
-    assert column(admin, "SELECT ARRAY[sum(done), sum(retried)] FROM alkstore.activity") == [
-        [1, 12]
-    ]
+    counts = "SELECT ARRAY[sum(done), sum(retried), sum(failed)] FROM alkstore.activity"
+    assert column(admin, counts) == [[1, 6, 6]]
 
 
 def test_a_wrong_call_uses_no_attempt(admin, worker):
@@ -221,6 +234,7 @@ def test_a_handler_keeps_its_job_after_the_visibility_timeout(admin, worker, end
         running = pool.submit(worker.execute, RUN)
         try:
             until(lambda: column(admin, "SELECT condition FROM alkstore.jobs") == ["lapsed"])
+            assert column(admin, FINDINGS) == []
             enqueue(admin)
             admin.execute(RUN)
             assert column(admin, "SELECT count(*) FROM effects") == [1]
@@ -276,13 +290,6 @@ def test_calls_share_a_queue_under_repeatable_read(admin, worker_url):
     with ThreadPoolExecutor(3) as pool:
         list(pool.map(work, range(3)))
     assert column(admin, "SELECT count(*) FROM effects") == [600]
-
-
-def test_a_role_that_cannot_report_tasks_still_runs_jobs(admin, worker):
-    admin.execute(f'REVOKE ALL ON FUNCTION alkstore.check_in_tasks FROM "{worker.info.user}"')
-    enqueue(admin)
-    worker.execute(RUN)
-    assert column(admin, "SELECT sum(done) FROM alkstore.activity") == [1]
 
 
 def test_tenants_keep_their_turns_under_a_shared_limit(admin, worker):
@@ -341,6 +348,8 @@ def start_shop(stack, background_workers):
     server.psql("CREATE DATABASE app; ALTER SYSTEM SET shared_preload_libraries = 'pg_cron'")
     server.stop()
     server.start()
+    limit = {"off": "32", "on": "5"}[background_workers]
+    assert server.psql("SHOW cron.max_running_jobs") == limit
     server.psql(SETUP, database="app")
     subprocess.run(INSTALL, shell=True, check=True, cwd=ROOT, env=os.environ | server.environment)
     owner = stack.enter_context(connect(server.database_url("app"), user="shop_owner"))
@@ -368,9 +377,53 @@ def check_shop(owner, background_workers):
     assert column(owner, "SELECT finding FROM alkstore.doctor WHERE subject ~ 'orders'") == []
 
 
-def test_pg_cron_runs_the_shop_in_both_of_its_modes():
+def start_incidents(stack):
+    """Start a shop with two workers, of which the first has lost its handler."""
+    owner = start_shop(stack, "off")
+    owner.execute("SELECT alkstore.unschedule('shop report')")
+    owner.execute("UPDATE shop.stock SET quantity = quantity + 900")
+    owner.execute(SECOND_CALL + RENAME + NIGHTLY.replace("0 3", "* *"))
+    return owner
+
+
+def check_incidents(owner):
+    """Follow docs/operations/run-jobs.md. A call by hand stands for that of the next minute."""
+    findings, errors_of_calls, _ = DIAGNOSE.split(";")
+    [(_, message), *_] = until(lambda: owner.execute(errors_of_calls).fetchall(), 100)
+    assert "handler shop.process_v2 is not a function" in message
+    until(lambda: column(owner, "SELECT 1 FROM shop.reports"), 100)
+    until(lambda: "new" not in column(owner, STATUSES))
+    assert column(owner, "SELECT worker_id FROM alkstore.workers") == ["sql:orders:2"]
+
+    [handler] = column(owner, "SELECT pg_get_functiondef('shop.process'::regproc)")
+    owner.execute(handler.replace("BEGIN", "BEGIN RAISE 'KeyError';"))
+    owner.execute(ORDER * 3)
+    until(lambda: "failing jobs" in column(owner, findings), 100)
+    deploy = blocks(read("operations/incidents", "sql"), "sql")[:5]
+    group, pause, *recover = (for_engine("postgres", block) for block in deploy)
+    assert "KeyError" in column(owner, group)
+    owner.execute(pause.replace("emails", "orders"))
+    owner.execute(handler)
+    owner.execute("".join(recover).replace("emails", "orders"))
+    until(lambda: "new" not in column(owner, STATUSES), 100)
+
+    owner.execute(handler.replace("BEGIN", "BEGIN PERFORM pg_sleep(600);"))
+    owner.execute(ORDER)
+    sleeping = """
+        SELECT pid FROM pg_stat_activity WHERE wait_event = 'PgSleep' AND backend_xid IS NOT NULL"""
+    [pid] = until(lambda: column(owner, sleeping), 100)
+    assert pid in column(owner, CALLS)
+    owner.execute(handler)
+    owner.execute("SELECT pg_terminate_backend(%s, 60000)", [pid])
+    owner.execute(DRAIN.replace("true", "true, worker_id => 'sql:orders:2'"))
+    until(lambda: "new" not in column(owner, STATUSES))
+    assert column(owner, "SELECT quantity FROM shop.stock") == [1000 - 5 * 32]
+
+
+def test_pg_cron_runs_the_shop_in_both_of_its_modes_and_through_incidents():
     with ExitStack() as stack:
-        # Both servers wait for the same full minute.
+        # All servers wait for the same full minute.
         owners = {mode: start_shop(stack, mode) for mode in ("off", "on")}
+        check_incidents(start_incidents(stack))
         for mode, owner in owners.items():
             check_shop(owner, mode)

@@ -65,7 +65,10 @@ BEGIN
       ('_jobs_by_retry', '{queue_stats}', '_jobs_by_retry'),
       ('get_idempotency_key', '{enqueue_once}', 'get_idempotency_key'),
       ('_jobs_by_stand_in', '{jobs}', '_jobs_by_stand_in'),
-      ('_held_by_keys', '{claim}', '_held_by_keys')
+      ('_held_by_keys', '{claim}', '_held_by_keys'),
+      ('end_claims', '{run_jobs}', 'end_claims'),
+      ('get_job', '{run_jobs}', 'get_job'),
+      ('check_in_tasks', '{run_jobs}', 'check_in_tasks')
       -- End of generated lines
     ) n (name, held, added) ON had.names && n.held::text[]
     JOIN (

@@ -10,7 +10,7 @@ found AS (
       WHEN l.expires_at < c.now THEN 'overdue: no scheduler is running (the last leader was ' || l.owner || ')'
       ELSE 'overdue: scheduler ' || l.owner || ' is the leader but is not enqueuing jobs'
     END AS detail,
-    'SELECT * FROM %1$s.fire_schedules();  -- then start a scheduler:  alkstore run-schedules' AS remedy
+    'SELECT * FROM %1$s.fire_schedules();  -- then repeat this call with pg_cron, or start a scheduler:  alkstore run-schedules' AS remedy
   FROM alkstore._schedule s CROSS JOIN clock c LEFT JOIN alkstore._lock l ON l.name = '__alkstore_scheduler'
   WHERE s.next_run_at < c.now - interval '1 minute' AND s.last_error IS NULL
   UNION ALL
@@ -35,7 +35,7 @@ found AS (
   SELECT
     CASE WHEN t.last_run_at > t.lost_run_at THEN 'notice' ELSE 'warning' END, 'skipped run', t.name, t.lost_run_at,
     'ago, a run was due that got no job, because the scheduler was too late',
-    'SELECT * FROM %1$s.schedule_status WHERE name = %2$s;  -- to make it up:  alkstore trigger-schedule NAME --scheduled-for '
+    'SELECT * FROM %1$s.schedule_status WHERE name = %2$s;  -- to make it up, call trigger_run, or:  alkstore trigger-schedule NAME --scheduled-for '
       || to_char(t.lost_run_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24":"MI":"SS"Z"')
   FROM alkstore._schedule_state t JOIN alkstore._schedule s USING (name), clock c WHERE t.lost_at BETWEEN c.now - interval '24 hours' AND c.now
   UNION ALL
