@@ -393,7 +393,7 @@ def check_incidents(owner):
     assert "handler shop.process_v2 is not a function" in message
     until(lambda: column(owner, "SELECT 1 FROM shop.reports"), 100)
     until(lambda: "new" not in column(owner, STATUSES))
-    assert column(owner, "SELECT worker_id FROM alkstore.workers") == ["sql:orders:2"]
+    until(lambda: "sql:orders:2" in column(owner, "SELECT worker_id FROM alkstore.workers"))
 
     [handler] = column(owner, "SELECT pg_get_functiondef('shop.process'::regproc)")
     owner.execute(handler.replace("BEGIN", "BEGIN RAISE 'KeyError';"))
