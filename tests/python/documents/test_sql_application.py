@@ -1,4 +1,4 @@
-"""examples/sql, its guide and its operations page, run by roles that have only the documented grants."""
+"""examples/sql, its guide and its operations page, run with only the documented grants."""
 
 import os
 import re
