@@ -3,6 +3,7 @@
 The upgrade tests in tests/python/sql cover the installation methods, with rows made by SQL calls.
 """
 
+import json
 from contextlib import nullcontext
 from datetime import datetime, timedelta
 
@@ -113,6 +114,41 @@ def test_jobs_schedules_and_notices_run_once_after_an_upgrade(shop, release):
     assert arguments(output, "notice") == (["dead"] if release in since("0.11.0") else [])
     keyed = ["calendar", "interval"] if release in since("0.13.0") else []
     assert arguments(output, "keyed") == keyed
+
+
+REPORTS = """
+import json, sys
+from alkstore import __version__
+from alkstore.tasks import App, Cron
+
+app = App(name="shop")
+report = app.task(lambda: None, name="report", **json.loads(sys.argv[1]))
+for key in sys.argv[2:]:
+    report.using(priority=7).schedule(key, Cron("0 3 * * *"))
+app.worker(burst=True).run()
+if __version__ == "0.34.0":  # its workers update no schedules
+    report.repair_schedules()
+print(json.dumps({each.key: [each.queue, each.options] for each in report.get_schedules()}))
+"""
+
+
+def test_options_of_unknown_origin_stay_and_a_rollback_reads_the_new_form(shop):
+    def deploy(release, *keys, **options):
+        return json.loads(run_release(release, "-c", REPORTS, json.dumps(options), *keys))
+
+    alkstore.install(shop)
+    deploy("0.34.0", "old", max_attempts=5, backoff_base_s=5)
+    deploy(alkstore.__version__, "new", max_attempts=5, backoff_base_s=5)
+    with alkstore.open(shop) as store:
+        view = "alkstore.schedules" if "://" in shop else "alkstore_schedules"
+        payloads = dict(execute(store, f"SELECT name, CAST(payload AS text) FROM {view}"))
+    assert json.loads(payloads["report/new"])["own_options"] == ["priority"]
+
+    options = {"priority": 7, "backoff_base_s": 1, "expires_s": 60}
+    found = deploy(alkstore.__version__, queue="mail", max_attempts=1, **options | {"priority": 1})
+    old, new = options | {"max_attempts": 5}, options | {"max_attempts": 1}
+    assert found == {"old": ["mail", old], "new": ["mail", new]}
+    assert deploy("0.34.0") == {"old": ["default", old], "new": ["default", new]}
 
 
 def test_timers_that_a_later_release_has_kept_catch_up_after_an_outage(shop):

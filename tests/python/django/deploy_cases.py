@@ -3,9 +3,11 @@
 import logging
 import re
 from contextlib import ExitStack
+from dataclasses import replace
 from functools import wraps
 from unittest import mock
 
+from django.conf import settings
 from django.db import transaction
 from django.tasks import task
 from django.test import TransactionTestCase, override_settings
@@ -81,7 +83,6 @@ class Deploys(TransactionTestCase):
     def test_jobs_of_a_task_without_overlap_run_one_at_a_time(self):
         schedule_earlier("poll", "default", 1)
         start()
-        assert poll.repair_schedules() == 1
         poll.schedule(2, YEARLY)
         names = ["django:poll", "poll/1", "poll/2"]
         ids = [store.trigger_schedule(name).job_id for name in names * 2]
@@ -89,6 +90,37 @@ class Deploys(TransactionTestCase):
         assert [job.id for job in store.queue("default").claim_batch("w", 9)] == ids[:3]
         with self.assertRaisesMessage(InvalidOption, "overlap=False, which cannot be combined"):
             task_options(expires_s=60)(poll)
+
+    def test_a_starting_worker_updates_what_using_did_not_choose(self):
+        def backends(attempts):
+            default = settings.TASKS["default"]
+            return override_settings(
+                TASKS={
+                    name: default | {"OPTIONS": {"max_attempts": attempts + n}}
+                    for n, name in enumerate(["default", "slow"])
+                }
+            )
+
+        earlier = replace(report, queue_name="default", priority=9)
+        with backends(5):
+            earlier.using(tenant=1).schedule(1, YEARLY, 1, "short")
+            earlier.using(backend="slow").schedule(2, YEARLY, 2, "short")
+            chosen = earlier.using(queue_name="default", priority=9, max_attempts=5)
+            chosen.schedule(3, YEARLY, 3, "short")
+        with backends(1), override_settings(ALKSTORE_NAME="shop"):
+            start()  # takes over the schedules from the name `django`
+            assert [(it.queue, it.tenant, it.options) for it in report.get_schedules()] == [
+                ("emails", "1", {"priority": 0, "max_attempts": 1}),
+                ("emails", None, {"priority": 0, "max_attempts": 2}),
+                ("default", None, {"priority": 9, "max_attempts": 5}),
+            ]
+
+    def test_a_skipped_tasks_module_keeps_its_schedules(self):
+        tasks = [PeriodicTask.calling(f"{app}.tasks.a", YEARLY, "default", {}) for app in "xy"]
+        register(store, "django", tasks, ())
+        with mock.patch("alkstore.django.project_settings._skipped", {"x"}):
+            start()
+        assert [it for it in stored_schedules(store)[1] if ".tasks.a" in it] == ["django:x.tasks.a"]
 
     def test_a_worker_reports_a_schedule_that_is_imported_too_late(self):
         with mock.patch.dict("alkstore.django.tasks._schedules"), self.assertLogs("alkstore") as it:

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import socket
 import sqlite3
 import subprocess
@@ -175,6 +176,41 @@ def test_only_a_third_party_tasks_module_may_fail_to_import(blog, monkeypatch):
         1,
         "ModuleNotFoundError: No module named 'missing_helper'",
     )
+
+
+def test_a_tasks_package_keeps_its_schedules_even_if_a_module_is_broken(blog):
+    def deploy(files):
+        for path, text in files.items():
+            Path("src", path).parent.mkdir(parents=True, exist_ok=True)
+            Path("src", path).write_text(text)
+        command = [sys.executable, "-B", "-m", "django", "alkstore_worker", "--burst", *PROJECT]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=120, check=True)
+        with alkstore.open("blog.db") as store:
+            names = [name.removeprefix("django:") for name in stored_schedules(store)[1]]
+        return names, re.findall(r"cannot import (\S+),", done.stderr)
+
+    periodic, broken = f"from django.tasks import task\n{PERIODIC}", "raise SystemExit(3)"
+    Path("src/blog/tasks.py").unlink()
+    ignored = ["tests/__init__", "test_mail", "conftest", "__main__"]
+    files = {f"blog/tasks/{name}.py": broken for name in ignored} | {
+        "blog/settings.py": f"{SETTINGS}INSTALLED_APPS += ['shop', 'todo', 'todo.tasks']",
+        "blog/tasks/__init__.py": TASKS,
+        "blog/tasks/testimonials.py": periodic,
+        "blog/tasks/mail/__init__.py": "",
+        "blog/tasks/mail/_daily.py": periodic.replace("schedule=", "name='digest', schedule="),
+        "shop/tasks.py": periodic,
+        "todo/tasks/__init__.py": "",
+        "todo/tasks/views.py": broken,
+    }
+    own = ["blog.tasks.testimonials.refresh", "digest"]
+    assert deploy(files) == ([*own, "shop.tasks.refresh"], [])
+    files = {
+        "blog/tasks/mail/_daily.py": broken,
+        "blog/tasks/testimonials.py": "import missing_helper",
+        "shop/tasks.py": "",
+    }
+    assert deploy(files) == (own, ["blog.tasks.mail._daily", "blog.tasks.testimonials"])
+    assert deploy(dict.fromkeys(files, "")) == ([], [])
 
 
 def test_the_worker_waits_for_a_busy_database_at_startup(blog):

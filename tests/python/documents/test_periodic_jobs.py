@@ -105,5 +105,5 @@ def test_the_repair_moves_a_schedule_to_the_changed_task(target: str) -> None:
         page.subscribe(7, "Asia/Tokyo")
         assert page.after_deploy() == 1
         [found] = page.summary.get_schedules()
-        assert (found.queue, found.args, found.kwargs) == ("reports", [7], {"layout": "short"})
+        assert (found.queue, found.args, found.kwargs) == ("default", [7], {"layout": "short"})
         assert page.weekly_report.get_schedules() == []

@@ -86,7 +86,8 @@ def test_each_key_runs_by_itself_unless_they_share_a_serial_key(store, deploy):
         task.schedule(long + key, "@every 1d")
         task.using(serial_key="shared").schedule(key, "@every 1d")
     assert started_of_two(store, *(each.name for each in task.get_schedules())) == 3
-    assert deploy().repair_schedules() == 4
+    deploy()
+    assert "serial_key" not in task.get_schedule(long + "a").options
     assert task.get_schedule("a").options["serial_key"] == "shared"
 
 
@@ -95,7 +96,7 @@ def test_a_deploy_turns_the_option_on_or_off(store, deploy, clock, overlap):
     next_run_at = deploy(overlap=not overlap, schedule="@every 1d").schedule(1, "@every 1d")
     clock.advance(60)
     task = deploy(overlap=overlap, schedule="@every 1d")
-    assert [task.repair_schedules(), task.repair_schedules()] == [1, 0]
+    assert task.repair_schedules() == 0
     assert task.get_schedule(1).next_run_at == next_run_at
     assert started_of_two(store, "shop:poll", "poll/1") == (4 if overlap else 2)
 
@@ -112,7 +113,7 @@ def test_options_that_cannot_work_are_refused(deploy):
         deploy(overlap="skip")
     with pytest.raises(InvalidOption, match="combined with expires_s: use timeout_s"):
         deploy(overlap=False, schedule="@every 1d", expires_s=60)
-    deploy(expires_s=60).schedule(1, "@every 1d")
+    deploy().using(expires_s=60).schedule(1, "@every 1d")
     task = deploy(overlap=False)
     with pytest.raises(InvalidOption, match="'poll/1' has expires_s"):
         task.repair_schedules()
