@@ -72,7 +72,7 @@ def test_each_task_gets_a_warning(run):
 @on_sqlite
 def test_jobs_with_the_intended_options_cause_no_warning(installed_target, run):
     clock, seen = Clock(installed_target), []
-    with closing(App(installed_target, max_attempts=20)) as app:
+    with closing(App(installed_target, name="shop", max_attempts=20)) as app:
         app.on_dead(lambda dead: seen.append("notice"))
 
         @app.task(overlap=False, schedule="@every 1h")
