@@ -1,7 +1,7 @@
 """An abstract annotation promises a container's items, and a concrete one also its type."""
 
 import json
-from collections import OrderedDict, deque
+from collections import ChainMap, OrderedDict, defaultdict, deque
 from collections.abc import Mapping, MutableMapping, MutableSequence, Sequence
 from collections.abc import Set as AbstractSet
 from dataclasses import dataclass
@@ -11,7 +11,10 @@ from typing import Annotated, Any, NamedTuple, NotRequired, TypedDict
 from zoneinfo import ZoneInfo
 
 import pytest
+from django.utils.datastructures import CaseInsensitiveMapping
 from pydantic import BaseModel, BeforeValidator, Field, RootModel
+from requests.structures import CaseInsensitiveDict
+from starlette.datastructures import Headers
 
 from alkstore import InvalidPayload
 from alkstore.tasks.arguments import Parameters
@@ -78,6 +81,9 @@ def received(annotation, value):
         (Mapping[str, int], frozendict(a=1), {"a": 1}),
         (Mapping[int, int], MappingProxyType({1: 2}), {1: 2}),
         (MutableMapping[str, int], OrderedDict(a=1), {"a": 1}),
+        (Mapping[str, int], frozendict(a=1, A=2), {"a": 1, "A": 2}),
+        (Mapping[str, int], ChainMap({"a": 1}), {"a": 1}),
+        (Mapping[str, int], defaultdict(int, a=1), {"a": 1}),
         (AbstractSet[int], {1}, frozenset({1})),
         (AbstractSet[str], {"a": 1}.keys(), frozenset("a")),
         (Annotated[Many[int], Field(min_length=1)] | None, (1,), [1]),
@@ -130,3 +136,12 @@ def test_an_immutable_default_stays_unset_and_can_be_removed_by_a_later_version(
 def test_other_annotations_keep_their_types(annotation, value, reason):
     with pytest.raises(InvalidPayload, match=reason):
         stored(annotation, value)
+
+
+@pytest.mark.parametrize("kind", [Headers, CaseInsensitiveMapping, CaseInsensitiveDict])
+def test_a_mapping_that_ignores_case_is_refused_with_advice_that_works(kind):
+    headers, annotation = kind({"x-signature": "secret", "1": "", "µ": ""}), Mapping[str, str]
+    for outer, value in [(annotation, headers), (list[Box[annotation]], [Box(headers)])]:
+        with pytest.raises(InvalidPayload, match=r"value has a mapping .* Pass dict\(headers\)"):
+            stored(outer, value)
+    assert received(annotation, dict(headers))["x-signature"] == "secret"

@@ -1,7 +1,10 @@
-"""A declaration runs no lazy import that an annotation names. The first enqueue does."""
+"""A declaration evaluates annotations, but leaves those with a lazy import to the first use."""
 
+import subprocess
 import sys
+from datetime import datetime
 from importlib import import_module
+from unittest import mock
 
 import pytest
 
@@ -18,7 +21,8 @@ class Order:
     id: int
 """
 JOBS = """
-import contextlib, dataclasses, functools
+import contextlib, dataclasses, functools, typing
+from datetime import datetime
 from alkstore.tasks import App
 lazy import lazy_missing, lazy_orders
 lazy from lazy_orders import Order
@@ -37,6 +41,8 @@ DECLARATIONS = {
     "function": f"@declare\n{SHIP}",
     "module": f"@declare\ndef ship(order: lazy_orders.Order | None){BODY}",
     "quoted": f"@declare\ndef ship(order: 'Order'){BODY}",
+    "alias": f"type Some[T] = T | Order\n@declare\ndef ship(order: Some[None]){BODY}",
+    "attribute": f"import lazy_jobs\n@declare\ndef ship(order: lazy_jobs.Order){BODY}",
     "decorated": f"@declare\n@logged\n{SHIP}",
     "partial": f"def send(_, order: Order){BODY}ship = declare(functools.partial(send, 1))",
     "method": f"{METHOD}ship = declare(Shop().__call__)",
@@ -105,3 +111,60 @@ def test_a_parameter_from_a_missing_module_fails_at_first_use(load):
     for use in (lambda: jobs.ship.enqueue(1), jobs.app.worker):
         with pytest.raises(ImportError, match="lazy_missing"):
             use()
+
+
+@pytest.mark.parametrize(
+    "head",
+    [
+        "@dataclasses.dataclass\nclass Parcel",
+        "class Parcel(typing.TypedDict)",
+        "class Parcel(typing.NamedTuple)",
+    ],
+)
+def test_a_declaration_runs_no_lazy_import_of_another_module(load, head):
+    jobs = load(f"{head}:\n orders: list['Order']\n")
+
+    def ship(parcels: list[jobs.Parcel]): ...
+
+    task = jobs.app.task(name="ship")(ship)
+    assert jobs.seen == []
+    task.enqueue([])
+    assert jobs.seen == ["loaded"]
+
+
+REMINDERS = """
+@dataclasses.dataclass
+class Reminder:
+    at: "datetime"
+
+@app.task(keep_result=True)
+def remind(later: "Later | None", at: datetime, reminder: Reminder) -> "datetime":
+    return max(at, reminder.at)
+
+@dataclasses.dataclass
+class Later: ...
+"""
+
+
+def test_a_test_can_replace_a_name_that_annotations_use(load):
+    jobs, at = load(REMINDERS), datetime(2030, 1, 1)
+    with mock.patch("lazy_jobs.datetime"):
+        job_id = jobs.remind.enqueue(None, at, jobs.Reminder(at))
+        drain(jobs.app)
+        assert jobs.remind.get_status(job_id).result == at
+    assert jobs.seen == []
+
+
+FROZEN_IMPORT = """
+import datetime, unittest.mock, alkstore.testing
+
+with unittest.mock.patch("datetime.date", type("FakeDate", (datetime.date,), {})):
+    from pydantic import TypeAdapter
+TypeAdapter(datetime.date)
+"""
+
+
+@pytest.mark.slow
+def test_pydantic_still_knows_dates_after_a_test_that_replaced_them():
+    done = subprocess.run([sys.executable, "-c", FROZEN_IMPORT], capture_output=True, text=True)
+    assert done.returncode == 0, done.stderr
