@@ -5,6 +5,7 @@ from dataclasses import dataclass, field, fields
 from datetime import datetime
 from typing import Any, Literal, NamedTuple
 
+from ._calls.arguments import split_tenant
 from ._calls.rows import decode_payload, lazy_attribute
 
 # Tracks whether the body of a Stream.consume loop saves the offset of an event itself.
@@ -108,7 +109,7 @@ class Limit(NamedTuple):
 
 
 class Attempt(NamedTuple):
-    """An attempt that has ended, as returned by `Queue.get_history()`, as a named tuple."""
+    """An ended attempt, from `Queue.get_history()` or `finished_jobs()`, as a named tuple."""
 
     job_id: int
     """The ID of the job."""
@@ -136,6 +137,11 @@ class Attempt(NamedTuple):
         """The decoded `payload_text`, or None without one."""
         text = self.payload_text
         return None if text is None else decode_payload(text, "job", self.job_id)
+
+    @property
+    def tenant(self) -> str | None:
+        """The tenant whose queue the job was in, or None."""
+        return split_tenant(self.queue)[1]
 
 
 class Child(NamedTuple):

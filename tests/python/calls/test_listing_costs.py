@@ -74,6 +74,38 @@ def test_the_newest_dead_jobs_cost_the_same_among_ten_times_as_many(store, targe
     assert after <= 2 * before + 10
 
 
+@pytest.mark.slow
+@pytest.mark.sync_only
+def test_finished_jobs_cost_the_same_when_another_tenant_has_ten_times_as_many(store, target):
+    queue = store.queue("q")
+    queue.set_history(3600)
+
+    def finish(tenant, count):
+        queue.tenant(tenant).enqueue_batch([{"task": "t"}] * count)
+        jobs = queue.tenant(tenant).claim_batch("w", count)
+        queue.tenant(tenant).ack_batch(jobs)
+        return jobs[count // 2].id
+
+    def measure(added):
+        middle = finish("big", added)
+        with store.transaction() as tx:
+            tx.connection.execute("ANALYZE")
+        pages = [
+            (name, task, after)
+            for name, start in [("q/tenant=small", small), ("q/tenant=big", middle), ("q", middle)]
+            for task in (None, "t")
+            for after in (None, start)
+        ]
+        pages.append(("q/tenant=small", "no such task", None))
+        return [cost(target, listings.finished_jobs(store._calls, *page, 5)) for page in pages]
+
+    small = finish("small", 10)
+    before, after = measure(500), measure(4500)
+    assert [found for _, found in after] == [5] * 12 + [0]
+    for (few, _), (many, _) in zip(before, after, strict=True):
+        assert many <= 2 * few + 10
+
+
 @on_sqlite
 @pytest.mark.sync_only
 def test_the_tenants_of_other_queues_cost_nothing(store, target):

@@ -16,6 +16,14 @@ class Listings(TestCase):
         self.ids = [self.queue.enqueue({"n": 1}), self.tenant.enqueue({"n": 2})]
         self.tenant.claim_one("w")
 
+    def test_uncommitted_acks_are_listed_by_task(self):
+        self.queue.set_history(60)
+        first, second = self.tenant.enqueue_batch([{"task": "100%s"}] * 2)
+        self.tenant.ack_batch(self.tenant.claim_batch("w", 2))
+        for queue in (self.queue, self.tenant):
+            [job] = queue.finished_jobs(task="100%s", after=second)
+            self.assertEqual((job.job_id, job.tenant), (first, "100%s"))
+
     def test_uncommitted_jobs_are_listed_by_state_and_tenant(self):
         waiting, running = map(self.queue.get_job, self.ids)
         self.assertEqual(self.queue.live_jobs(), [waiting, running])
