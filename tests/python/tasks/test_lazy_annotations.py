@@ -132,6 +132,16 @@ def test_a_declaration_runs_no_lazy_import_of_another_module(load, head):
     assert jobs.seen == ["loaded"]
 
 
+def test_a_declaration_runs_no_lazy_import_of_a_submodule(load, tmp_path):
+    (tmp_path / "lazy_shop").mkdir()
+    (tmp_path / "lazy_shop/orders.py").write_text(ORDERS)
+    imports = "lazy import lazy_shop.orders\nlazy_shop.__name__\n"
+    jobs = load(f"{imports}@declare\ndef ship(order: lazy_shop.orders.Order){BODY}")
+    assert jobs.seen == []
+    jobs.app.worker()
+    assert jobs.seen == ["loaded"]
+
+
 REMINDERS = """
 @dataclasses.dataclass
 class Reminder:

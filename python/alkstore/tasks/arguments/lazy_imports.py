@@ -17,6 +17,7 @@ type References = Iterator[tuple[Any, Scope]]  # values, each with the scope of 
 
 # Dataclasses, named tuples and TypedDicts have already evaluated all but their quoted annotations.
 _HAS_FIELDS = {"__dataclass_fields__", "_field_defaults", "__required_keys__"}
+_LAZY_SUBMODULE = object()  # after `lazy import shop.orders`, the package has no such attribute yet
 
 
 def names_lazy_import(function: Any, scope: Scope) -> bool:
@@ -27,7 +28,7 @@ def names_lazy_import(function: Any, scope: Scope) -> bool:
     pending, seen = [(each, scope) for each in annotations], {}
     while pending:
         value, scope = pending.pop()
-        if type(value) is LazyImportType:
+        if type(value) is LazyImportType or value is _LAZY_SUBMODULE:
             return True
         if (key := (id(value), id(scope))) not in seen:
             seen[key] = value, scope  # while they exist, no other object can get their IDs
@@ -58,6 +59,8 @@ def _look_up(words: set[str], scope: Scope) -> References:
     """A word can also be an attribute of a module that another word names."""
     for word in words & scope.keys():
         if type(value := scope[word]) is ModuleType:
+            if any(f"{value.__name__}.{each}" in sys.lazy_modules for each in words):
+                yield _LAZY_SUBMODULE, scope
             yield from _look_up(words - {word}, vars(value))
         yield value, scope
 
