@@ -59,7 +59,8 @@ def _look_up(words: set[str], scope: Scope) -> References:
     """A word can also be an attribute of a module that another word names."""
     for word in words & scope.keys():
         if type(value := scope[word]) is ModuleType:
-            if any(f"{value.__name__}.{each}" in sys.lazy_modules for each in words):
+            missing = words - vars(value).keys()
+            if any(f"{value.__name__}.{each}" in sys.lazy_modules for each in missing):
                 yield _LAZY_SUBMODULE, scope
             yield from _look_up(words - {word}, vars(value))
         yield value, scope
