@@ -1,0 +1,8 @@
+-- Upgrade step from versions before 0.35.0. No claim since 0.34.0 calls _may_prefetch_slots, so it is renamed for
+-- replaced_objects.sql to drop.
+DO $$
+BEGIN
+  IF to_regprocedure('alkstore._may_prefetch_slots(text)') IS NOT NULL THEN
+    ALTER FUNCTION alkstore._may_prefetch_slots(text) RENAME TO _old__may_prefetch_slots;
+  END IF;
+END $$;
