@@ -1,6 +1,6 @@
 -- The counts and state of a batch, and finding the parent of a job. Parents are in queue p and children in queue c.
 BEGIN;
-SELECT plan(18);
+SELECT plan(19);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -184,6 +184,28 @@ SELECT pg_temp.expect($$ SELECT job_id, state FROM alkstore.batches ORDER BY 1 $
 SELECT pg_temp.expect($$ SELECT * FROM alkstore.sweep_expired('p', 1) $$, '0|1');
 SELECT pg_temp.expect($$ SELECT job_id, state FROM alkstore.batches ORDER BY 1 $$);
 SELECT pg_temp.verdict('[batches] a sweep prunes a record after its retention, and after the attempts');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_history('p', 60);
+SELECT alkstore.enqueue('p', '1'), alkstore.enqueue('c', '2'), alkstore.enqueue('p', '3', dead_letter_retention_s => 90);
+SELECT alkstore.add_children('p', 1, 'c', '{2}');
+SELECT alkstore.cancel_batch('p', 1);
+SELECT pg_temp.advance(1);
+SELECT alkstore.fail('p', job_id, attempt) FROM alkstore.claim('p', 'w');
+SELECT pg_temp.advance(100);
+CREATE TEMP VIEW kept(dead_jobs, attempts, batches, statuses) AS
+SELECT (SELECT count(*) FROM alkstore.dead_jobs), (SELECT count(*) FROM alkstore._attempt),
+  (SELECT count(*) FROM alkstore._ended_batch), (SELECT count(*) FROM alkstore._status);
+SELECT pg_temp.expect('TABLE kept', '1|1|1|1');
+SELECT alkstore.sweep_expired('p', 1);
+SELECT pg_temp.expect('TABLE kept', '0|1|1|1');
+SELECT alkstore.sweep_expired('p', 1);
+SELECT pg_temp.expect('TABLE kept', '0|0|1|1');
+SELECT alkstore.sweep_expired('p', 1);
+SELECT pg_temp.expect('TABLE kept', '0|0|0|1');
+SELECT alkstore.sweep_expired('p', 1);
+SELECT pg_temp.expect('TABLE kept', '0|0|0|0');
+SELECT pg_temp.verdict('[batch-size] a sweep deletes dead jobs, then attempts, then ended batches, then status records');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.set_history('p', 60);

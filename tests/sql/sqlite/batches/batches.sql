@@ -230,6 +230,33 @@ SELECT expired, pruned FROM alkstore_swept;
 SELECT job_id, state FROM alkstore_batches ORDER BY 1;
 --> (no rows)
 
+-- [batch-size] a sweep deletes dead jobs, then attempts, then ended batches, then status records
+INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('p', 60);
+INSERT INTO alkstore_enqueue(queue, payload, dead_letter_retention_s) VALUES ('p', '1', 90), ('c', '2', 90), ('p', '3', 90);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);
+INSERT INTO alkstore_cancel_batch(queue, job_id) VALUES ('p', 1);
+UPDATE test_clock SET now = now + 1;
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('p', 'w');
+INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('p', 3, 1);
+UPDATE test_clock SET now = now + 100;
+CREATE TEMP VIEW kept AS
+SELECT (SELECT count(*) FROM alkstore_dead_jobs), (SELECT count(*) FROM __alkstore_attempt),
+  (SELECT count(*) FROM __alkstore_ended_batch), (SELECT count(*) FROM __alkstore_status);
+SELECT * FROM kept;
+--> 1|1|1|1
+INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('p', 1);
+SELECT * FROM kept;
+--> 0|1|1|1
+INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('p', 1);
+SELECT * FROM kept;
+--> 0|0|1|1
+INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('p', 1);
+SELECT * FROM kept;
+--> 0|0|0|1
+INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('p', 1);
+SELECT * FROM kept;
+--> 0|0|0|0
+
 -- [batches] a tenant inherits history, and a sweep of the base queue prunes its records
 INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('p', 60);
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p/tenant=x', '1');
