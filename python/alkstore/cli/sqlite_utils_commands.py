@@ -134,7 +134,8 @@ def limits(path: str, queue: str | None, **output: Any) -> None:
 def _print_view(path: str, view: str, queue: str | None, output: dict[str, Any]) -> None:
     sql = f"SELECT * FROM {view} WHERE :value IS NULL OR queue = :value"
     with connect_views(path, "alkstore"):  # it checks the installation
-        _print_query(path, sql, queue, output)
+        pass  # sqlite-utils may use another SQLite library, so this connection must close first
+    _print_query(path, sql, queue, output)
 
 
 def _print_jobs(path: str, view: str, filter: JobFilter, output: dict[str, Any]) -> None:

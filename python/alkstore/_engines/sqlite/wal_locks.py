@@ -24,10 +24,11 @@ try:
 except ImportError:
     CAN_KEEP_LOCKS = sys.platform == "win32"  # there, SQLite's own locks survive a copy
 
-# Linux's number on every architecture. fcntl lacks the name if Python was built for an old glibc.
-_F_OFD_SETLK = 37
+# Linux's numbers on every architecture. fcntl lacks the names if Python was built for an old glibc.
+_F_OFD_GETLK, _F_OFD_SETLK = 36, 37
+_FLOCK = struct.Struct("hhqqi0q")  # the kind of lock, whence, start, length and process ID
 _SHARED_BYTE = 0x40000002  # of the database file
-_IN_USE_BYTE = 128  # of the -shm file
+_WRITE_BYTE, _IN_USE_BYTE = 120, 128  # of the -shm file
 _MAX_UNUSED_DESCRIPTORS = 32
 
 FileId = tuple[int, int]
@@ -124,9 +125,21 @@ class WalLocks:
         self._is_held = False
 
 
+def is_process_writing(file: FileId) -> bool:
+    """True if any connection of this process holds the write lock. Only Linux reports that."""
+    pid = os.getpid()
+    if sys.platform == "linux":
+        with suppress(KeyError, OSError):
+            _, shm = _joined[pid, file]._files[_IN_USE_BYTE]
+            lock = _FLOCK.pack(fcntl.F_RDLCK, os.SEEK_SET, _WRITE_BYTE, 1, 0)
+            *_, holder = _FLOCK.unpack(fcntl.fcntl(_descriptors[pid, shm], _F_OFD_GETLK, lock))
+            return bool(holder == pid)
+    return False
+
+
 def _set_lock(descriptor: int, byte: int, command: int, kind: int) -> None:
     if sys.platform == "linux":
-        fcntl.fcntl(descriptor, command, struct.pack("hhqqi0q", kind, os.SEEK_SET, byte, 1, 0))
+        fcntl.fcntl(descriptor, command, _FLOCK.pack(kind, os.SEEK_SET, byte, 1, 0))
 
 
 def _open(path: str, file: FileId) -> int:

@@ -92,7 +92,7 @@ def test_two_libraries_in_one_process_can_alternate_without_wal(business: Path) 
 
 @bundled
 def test_two_libraries_in_one_process_lose_commits_with_wal(business: Path) -> None:
-    """This is why docs/operations/sqlite.md forbids it. alkstore cannot prevent it."""
+    """This is why docs/operations/sqlite.md forbids it. Only a store can refuse it."""
     with closing(connect(business)) as stdlib:
         rows(stdlib, "PRAGMA journal_mode = wal")
         enqueue(stdlib, 1)
