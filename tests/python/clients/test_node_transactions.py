@@ -268,7 +268,7 @@ def test_an_ack_never_commits_apart_from_the_handlers_transaction(run_node, stor
     run_node(code)
     error = "the handler called job.ack, but its transaction did not commit"
     assert select("last_error", "dead_jobs") == [(error,)] * 5
-    assert select("sum(done), sum(retried)", "activity") == [(0, 5)]
+    assert select("sum(done), sum(failed)", "activity") == [(0, 5)]
 
 
 @on_postgres

@@ -138,7 +138,7 @@ def test_a_timed_out_handler_is_counted_once(
     with running(store, {"q": gate}, timeout_s=0.01):
         until(lambda: record(queue, job_id).state == "dead")
         gate.open()
-    until(lambda: activity() == [("q", 0, 1, 0, 1, 1)])
+    until(lambda: activity() == [("q", 0, 0, 1, 1, 1)])
 
 
 @pytest.mark.usefixtures("often")
