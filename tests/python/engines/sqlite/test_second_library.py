@@ -28,6 +28,7 @@ def first_search(monkeypatch):
     """Makes a search due, and closes the refused connections after the test."""
     monkeypatch.setattr(libraries, "_paid_until", 0.0)
     monkeypatch.setattr(libraries, "_PAUSE_FACTOR", 0)
+    monkeypatch.setattr(libraries, "_checked_modules", 0)
     yield
     while libraries.kept_open:
         libraries.kept_open.popitem()[1].close()
@@ -120,12 +121,15 @@ def test_searches_take_a_hundredth_of_the_time(business, searches, monkeypatch):
         assert len(searches) == 5 + 10  # the credit, and then one in every 100 ms
 
 
-def test_a_program_without_a_second_library_never_searches(business, searches, monkeypatch):
+def test_nothing_is_searched_until_a_second_library_is_imported(business, searches, monkeypatch):
     for name in libraries.OTHER_LIBRARIES:
         monkeypatch.delitem(sys.modules, name, raising=False)
     with alkstore.open(business) as store:
         store.queue("q").enqueue(1)
-    assert searches == []
+        assert searches == []
+        monkeypatch.setitem(sys.modules, "apsw", apsw)  # a late import
+        store.queue("q").enqueue(2)
+        assert len(searches) == 1
 
 
 def test_a_second_library_may_use_another_file_or_this_one_in_turn(business, tmp_path):
