@@ -151,3 +151,31 @@ def test_the_error_for_a_second_librarys_tx_has_advice_that_works(business):
             db.execute(WRITE)
             store.queue("q").enqueue(1, tx=db.conn)
     assert count_in_other_process(business, "alkstore_jobs") == 1
+
+
+def test_a_file_that_is_reopened_during_a_search_has_one_library(business, monkeypatch):
+    """As if other threads closed the last connection, and opened one with a higher descriptor."""
+    shm = business.with_name(f"{business.name}-shm")
+    with shm.open("w+b") as first, open(os.devnull, "r+b") as second:
+        seen, file_id = [], libraries.file_id
+
+        def reopening(file):
+            found = file_id(file)
+            if file == first.fileno() and not seen:
+                seen.append(os.dup(second.fileno()))
+                os.dup2(file, second.fileno())
+                os.dup2(seen[0], file)
+                os.close(seen[0])
+            return found
+
+        monkeypatch.setattr(libraries, "file_id", reopening)
+        assert libraries._count_copies(str(business)) == 1
+        assert seen
+
+
+def test_a_closed_store_is_not_searched_again(business, searches):
+    with alkstore.open(business) as store, store.transaction() as tx:
+        connection = tx.connection
+    searches.clear()
+    connection.close()  # as the garbage collector does
+    assert searches == []
