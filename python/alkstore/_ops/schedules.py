@@ -98,11 +98,18 @@ def record_manual_run(store: Store, views: Views, fired: Fired) -> None:
         store.acquire_lock(lock, str(fired.job_id), _MANUAL_RUN_S)
 
 
-def local_time(at: int, zone: str | ZoneInfo | None) -> str:
+def local_time(at: int, zone: str | tzinfo | None) -> str:
     """Format a run time in its schedule's zone, so that an operator can enter it again."""
     moment = to_datetime(at).astimezone(_zone(zone if at < _END_OF_TIME else None))
     text = moment.isoformat(timespec="seconds" if moment.second else "minutes")
     return text.replace("+00:00", "Z")
+
+
+def schedule_zone(views: Views, name: str) -> tzinfo:
+    """Return the zone in which a schedule's run times are entered and shown."""
+    rows = views.schedules(f"name = {views.literal(name)}")[1]
+    calendar = _declared(rows[0])[1] if rows else None
+    return _zone(calendar.zone if calendar else None)
 
 
 def schedules_named(views: Views, name: str) -> list[str]:
@@ -148,8 +155,9 @@ def run_past_time(
     if problem := _check_time(rows[0], calendar, moment, now):
         raise InvalidOption(f"invalid_option: {moment.isoformat()} {problem}")
     if only_missed and moment.timestamp() != missed_time(views, rows[0]):
+        time = local_time(int(moment.timestamp()), calendar.zone if calendar else None)
         raise InvalidOption(
-            "invalid_option: this time is not known to be missed, so it may have run already. "
+            f"invalid_option: {time} is not known to be missed, so it may have run already. "
             "To run it anyway, submit it again"
         )
     return store.trigger_run(name, moment)
@@ -197,5 +205,5 @@ def _declared(row: Row) -> tuple[Declaration | None, Calendar | None]:
     return task, task.schedule if isinstance(task.schedule, Cron | Daily) else None
 
 
-def _zone(name: str | ZoneInfo | None) -> tzinfo:
-    return ZoneInfo(str(name)) if name else UTC
+def _zone(zone: str | tzinfo | None) -> tzinfo:
+    return ZoneInfo(zone) if zone and isinstance(zone, str) else zone or UTC

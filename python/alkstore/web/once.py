@@ -28,6 +28,7 @@ class Result(NamedTuple):
     affected: int  # jobs, claims, queues or schedules
     job_id: int = 0  # of the only job that was changed or enqueued
     is_repeat: bool = False
+    run_time: str = ""  # of a schedule, that was made up
 
 
 def new_token() -> str:

@@ -5,6 +5,7 @@ import re
 import sys
 from io import StringIO
 from unittest.mock import patch
+from urllib.parse import parse_qs, urlsplit
 
 import django
 from asgiref.sync import async_to_sync
@@ -141,6 +142,16 @@ def only_an_operator_ends_claims():
         assert bool(store.queue("claimed").claim_one("next")) == (status == 303)
 
 
+def an_action_after_an_expired_session_says_that_nothing_was_changed():
+    browser = login("expired", "change_dashboard")
+    session = browser.cookies.pop("sessionid").value
+    login_url = browser.post("/jobs/pause?queue=q", headers=SAME_ORIGIN)["location"]
+    browser.cookies["sessionid"] = session
+    page = browser.get(parse_qs(urlsplit(login_url).query)["next"][0]).text
+    assert "Nothing was changed. Your login may have expired" in page
+    assert '<a class="button" href="./">Go back</a>' in page
+
+
 def each_user_has_the_access_that_was_granted():
     assert access(login("root", is_superuser=True)) == FULL_ACCESS
     assert access(login("operator", "change_dashboard")) == FULL_ACCESS
@@ -248,6 +259,7 @@ if AUTH == "with auth":
         actions_work_under_asgi,
         only_an_operator_controls_schedules,
         only_an_operator_ends_claims,
+        an_action_after_an_expired_session_says_that_nothing_was_changed,
     ):
         print("case:", case.__name__, flush=True)
         case()

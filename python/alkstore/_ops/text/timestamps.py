@@ -7,7 +7,7 @@ reads the fraction in 03.5 as half a second.
 
 import re
 from argparse import ArgumentTypeError
-from datetime import date, datetime, timedelta
+from datetime import UTC, date, datetime, timedelta, tzinfo
 
 from ..._calls.arguments import unix_seconds
 from .durations import duration
@@ -23,7 +23,7 @@ _TIME = re.compile(
     (?P<date>{_DATE})
     (?: (?: [T_] | ,?\ + | [/@,.:;|](?=\d\d:) )
         (?P<time>\d\d (?: (?P<colon>:?) \d\d (?: (?P=colon) \d\d (?: [.,] \d+ )? )? )? ) )?
-    (?: \ * (?: Z | UTC | GMT | (?P<offset>{_OFFSET}) (?: \[ [\w/+-]+ \] )? ) )?
+    (?: \ * (?P<zone> Z | UTC | GMT | (?P<offset>{_OFFSET}) (?: \[ [\w/+-]+ \] )? ) )?
     """,
     re.VERBOSE | re.ASCII | re.IGNORECASE,
 )
@@ -31,13 +31,13 @@ _EXPECTED = "expected ISO 8601, such as 2030-01-31 or 2030-01-31T03:00Z"
 _MAX_AGE_S = 1000 * 365 * 86400  # an older time would not select any more jobs
 
 
-def timestamp(text: str) -> datetime:
+def timestamp(text: str, zone: tzinfo = UTC) -> datetime:
     """Parse a time into an aware datetime. Use this function as the `type` of an argparse option.
 
-    A time without a zone is in UTC. Raises ArgumentTypeError with the reason.
+    A time without a zone is in `zone`. Raises ArgumentTypeError with the reason.
     """
     try:
-        return _parse(text.strip())
+        return _parse(text.strip(), zone)
     except ValueError as error:
         raise ArgumentTypeError(f"invalid time {text!r}: {error}") from None
 
@@ -60,7 +60,7 @@ def to_unix(value: datetime | timedelta | None, now: int) -> int | None:
     return unix_seconds("time", value)
 
 
-def _parse(text: str) -> datetime:
+def _parse(text: str, zone: tzinfo) -> datetime:
     match = _TIME.fullmatch(text)
     if match is None:
         raise ValueError(_EXPECTED)
@@ -69,4 +69,8 @@ def _parse(text: str) -> datetime:
         raise ValueError(f"{day} is a {day:%A}; correct the date, or omit the weekday")
     if match["offset"] and not match["time"]:
         raise ValueError("a UTC offset needs a time of day, as in 2030-01-31T00:00+01:00")
-    return datetime.fromisoformat(f"{day}T{match['time'] or '00'}{match['offset'] or 'Z'}")
+    moment = datetime.fromisoformat(f"{day}T{match['time'] or '00'}{match['offset'] or 'Z'}")
+    moment = moment if match["zone"] else moment.replace(tzinfo=zone)
+    if moment.utcoffset() != moment.replace(fold=1).utcoffset():
+        raise ValueError(f"the clocks of {zone} skip or repeat this time; add its UTC offset")
+    return moment
