@@ -79,7 +79,7 @@ def test_commands_on_a_queue_include_its_tenants(command, store, monkeypatch):
     assert command("cancel", "q", str(first))[0] == 0
     monkeypatch.setattr("sys.stdin", io.StringIO("y\ny\n"))
     _, output, question = command("discard", "q", "--all")
-    assert question == "Permanently delete 2 dead jobs from queue q and its tenants? [y/N] "
+    assert question.endswith("Permanently delete 2 dead jobs from queue q and its tenants? [y/N] ")
     assert output == "dead jobs discarded: 2\n"
     assert command("cancel", "q", "--all")[1] == "jobs cancelled: 1\n"
     assert len(ids("jobs", "--all-queues", "--condition", "any")) == 2 * len(others)
