@@ -1,6 +1,6 @@
 -- What doctor reports for queues with a limit.
 BEGIN;
-SELECT plan(12);
+SELECT plan(14);
 \ir ../clock.sql
 \ir ../_effects.sql
 
@@ -141,6 +141,30 @@ SELECT is(
   pg_temp.lines($$ SELECT finding, remedy FROM alkstore.doctor WHERE finding <> 'wrong clock' $$),
   ARRAY['lost workers|SELECT * FROM alkstore.limits WHERE queue = ''q'';  -- these jobs will be claimed again when the limit allows it'],
   '[doctor] lost workers: no new worker is advised while the limit holds the jobs');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue_batch('q/tenant=a', '[1,2]');
+SELECT alkstore.enqueue('q/tenant=b', '3');
+SELECT pg_temp.advance(301);
+SELECT alkstore.set_limit('q', concurrency => 2);
+SELECT alkstore.set_limit('q/tenant=a', rate => 1, per_s => 60);
+SELECT alkstore.claim('q/tenant=a', 'w');
+SELECT alkstore.claim('q/tenant=b', 'w');
+SELECT is(
+  pg_temp.lines($$ SELECT detail FROM alkstore.doctor WHERE finding = 'held by limit' $$),
+  ARRAY['5 minutes held by its limit of 1 per minute: 1 job is ready to run; the queue''s limit also holds this tenant (tenant a)'],
+  '[doctor] held by limit: the queue''s limit is not advised for a tenant that has used up its own');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue_batch('q', '[1,2]');
+SELECT pg_temp.advance(60);
+SELECT alkstore.claim('q', 'w');
+SELECT alkstore.check_in('w', 'q', 1, busy => 1);
+SELECT pg_temp.advance(1);
+SELECT is(
+  pg_temp.lines($$ SELECT right(detail, 12) FROM alkstore.doctor WHERE finding = 'falls behind' $$),
+  ARRAY['for 1 second'],
+  '[doctor] falls behind: a run time of one second is singular');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -240,7 +240,7 @@ SELECT pg_temp.expect($$ SELECT finding, detail FROM alkstore.doctor WHERE subje
   'held by limit|61 seconds held by its limit of 1 at once: 1 job is ready to run (tenant a)');
 SELECT alkstore.enqueue(queue => 'q/tenant=b', payload => '1', visibility_timeout_s => 90000);
 SELECT pg_temp.expect($$ SELECT finding, detail FROM alkstore.doctor WHERE subject = 'q' $$,
-  'held by limit|61 seconds held by its limit of 4 at once: 2 jobs are ready to run');
+  'held by limit|61 seconds held by its limit of 1 at once: 1 job is ready to run; the queue''s limit also holds this tenant (tenant a)');
 SELECT alkstore.pause(queue => 'q/tenant=b');
 SELECT pg_temp.expect($$ SELECT finding, detail FROM alkstore.doctor WHERE subject = 'q' $$,
   'held by limit|61 seconds held by its limit of 1 at once: 1 job is ready to run (tenant a)');

@@ -113,3 +113,20 @@ UPDATE test_clock SET now = now + 11;
 INSERT INTO alkstore_check_in(worker_id, queue, handlers) VALUES ('v', 'q', 1);
 SELECT finding, remedy FROM alkstore_doctor WHERE finding <> 'wrong clock';
 --> lost workers|SELECT * FROM alkstore_limits WHERE queue = 'q';  -- these jobs will be claimed again when the limit allows it
+
+-- [doctor] held by limit: the queue's limit is not advised for a tenant that has used up its own
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=a', '1'), ('q/tenant=a', '2'), ('q/tenant=b', '3');
+UPDATE test_clock SET now = now + 301;
+INSERT INTO alkstore_set_limit(queue, concurrency, rate, per_s) VALUES ('q', 2, NULL, NULL), ('q/tenant=a', NULL, 1, 60);
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q/tenant=a', 'w'), ('q/tenant=b', 'w');
+SELECT detail FROM alkstore_doctor WHERE finding = 'held by limit';
+--> 5 minutes held by its limit of 1 per minute: 1 job is ready to run; the queue's limit also holds this tenant (tenant a)
+
+-- [doctor] falls behind: a run time of one second is singular
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '2');
+UPDATE test_clock SET now = now + 60;
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'q', 1, 1);
+UPDATE test_clock SET now = now + 1;
+SELECT substr(detail, -12) FROM alkstore_doctor WHERE finding = 'falls behind';
+--> for 1 second
