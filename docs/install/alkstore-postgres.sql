@@ -109,36 +109,36 @@ BEGIN
           _is_paused, _is_unchecked, _is_within_batch, _keep_grants_in_dumps, _keep_predecessors, _keep_visible, _lane_key,
           _latest_receipt, _lease, _leave, _limit_key, _line_up, _lock_keyed, _lock_limits, _lock_to_end, _lock_tracked,
           _look_again, _lose_result, _make_way, _mark_batch, _mark_key, _mark_next_nested, _mark_scope, _max_catch_up,
-          _max_passed, _max_turns, _may_notify, _may_prefetch_slots, _merge_limits, _merge_task_activity, _move_to,
-          _needs_choice, _needs_write, _next_offsets, _next_planned, _next_turns, _notice_form, _notify, _notify_if_always,
-          _now, _open_batch, _open_queues, _open_snapshot, _open_status, _opens_at, _other_task, _outbox_queue, _pages_read,
-          _parent_queue_form, _pass_quota, _past_payload, _pick_after_mark, _pick_in_rounds, _pick_jobs, _pick_shares,
-          _pick_with_due, _pin_shard, _place_batch, _plan, _prepare_publishing, _private_channel, _promote, _promote_tenants,
-          _prune_backlog_samples, _prune_inherited_limits, _prune_keys, _prune_locks, _prune_receipts, _publish, _purge_batch,
-          _put_aside, _put_tenants_aside, _record_admitted, _record_attempts, _record_batches, _record_cancelled,
-          _record_lapses, _record_skips, _refuse, _refuse_batch, _refuse_name, _refuse_other_task, _refuse_write, _reject,
-          _rejoin, _rejoin_batches, _release, _release_lock, _reported_queue, _request_lock_pruning, _reserved_slots,
-          _resume_scan, _retry, _retry_unlocked, _revoke_defaults, _rights, _round_ms, _round_up, _rows_read, _runs_alone,
-          _runs_until, _sample_backlog, _save_rotation, _save_schedule, _scan_due_tenants, _scan_tenants, _send_notices,
-          _set_mark, _settle_one, _settled_offset, _shared_name, _short_scan, _shorten_walk, _skip_lost_numbers,
-          _start_rotation, _stop_row, _store_keys, _store_limit, _successor, _sum_durations, _sum_up_activity,
-          _summarize_durations, _sweep_expired, _sweep_queue, _take_over_sequences, _take_turn, _tally_children, _task_name,
-          _task_of, _trigger, _unchanged_or_own, _unswept_page, _visible_jobs, _wait_for_turn, _waiting_parents, _wake,
-          _wake_freed, _wake_key, _wake_requested, _wake_tenant, _walk_batches, _why_limited, _why_refused, _why_short,
-          _with_attempts, _with_key, _write_dead_job, _write_limit, _write_receipt, _write_schedule, ack, ack_batch, ack_jobs,
-          ack_with_results, acquire_lock, active_tenants, add_children, add_children, cancel, cancel_batch, check_in,
-          check_in_tasks, check_out, claim, claim_job, claim_next, claim_with_capacity, claim_with_key_prefetch, debounce,
-          discard, end_claims, enqueue, enqueue_batch, enqueue_once, erase_tenant, extend_calendar, fail, find_claims,
-          fire_schedules, get_batch, get_child_results, get_history, get_idempotency_key, get_job, get_parent, get_status,
-          grant_application, grant_operator, grant_producer, grant_scheduler, grant_viewer, grant_worker, heartbeat, is_notice,
-          last_offset, lead_schedules, mute, next_due, notify, notify_default, outbox_cancel, outbox_claim,
-          outbox_claim_with_capacity, outbox_claim_with_key_prefetch, outbox_enqueue, outbox_get_job, outbox_sweep_expired,
-          outbox_sweep_expired, pause, pause_schedule, payload_limit, publish, publish_batch, purge_history, read_stream,
-          recover_claims, release, release, release_lock, renew_lock, replace_job, reschedule, resign_schedules, resume,
-          resume_schedule, retry, revive, revoke_all, run_jobs, save_offset, schedule, set_dead_notice, set_history, set_limit,
-          set_notify_default, set_payload, set_payload_limit, set_progress, set_result, set_schedule, set_shared_limit,
-          settle_batch, subscribe, sweep_all, sweep_expired, sweep_expired, trigger_run, trigger_schedule, trim_stream,
-          unschedule, unsubscribe, version, wake_channel}'::pg_catalog.name[])
+          _max_passed, _max_turns, _may_notify, _merge_limits, _merge_task_activity, _move_to, _needs_choice, _needs_write,
+          _next_offsets, _next_planned, _next_turns, _notice_form, _notify, _notify_if_always, _now, _open_batch, _open_queues,
+          _open_snapshot, _open_status, _opens_at, _other_task, _outbox_queue, _pages_read, _parent_queue_form, _pass_quota,
+          _past_payload, _pick_after_mark, _pick_in_rounds, _pick_jobs, _pick_shares, _pick_with_due, _pin_shard, _place_batch,
+          _plan, _prepare_publishing, _private_channel, _promote, _promote_tenants, _prune_backlog_samples,
+          _prune_inherited_limits, _prune_keys, _prune_locks, _prune_receipts, _publish, _purge_batch, _put_aside,
+          _put_tenants_aside, _record_admitted, _record_attempts, _record_batches, _record_cancelled, _record_lapses,
+          _record_skips, _refuse, _refuse_batch, _refuse_name, _refuse_other_task, _refuse_write, _reject, _rejoin,
+          _rejoin_batches, _release, _release_lock, _reported_queue, _request_lock_pruning, _reserved_slots, _resume_scan,
+          _retry, _retry_unlocked, _revoke_defaults, _rights, _round_ms, _round_up, _rows_read, _runs_alone, _runs_until,
+          _sample_backlog, _save_rotation, _save_schedule, _scan_due_tenants, _scan_tenants, _send_notices, _set_mark,
+          _settle_one, _settled_offset, _shared_name, _short_scan, _shorten_walk, _skip_lost_numbers, _start_rotation,
+          _stop_row, _store_keys, _store_limit, _successor, _sum_durations, _sum_up_activity, _summarize_durations,
+          _sweep_expired, _sweep_queue, _take_over_sequences, _take_turn, _tally_children, _task_name, _task_of, _trigger,
+          _unchanged_or_own, _unswept_page, _visible_jobs, _wait_for_turn, _waiting_parents, _wake, _wake_freed, _wake_key,
+          _wake_requested, _wake_tenant, _walk_batches, _why_limited, _why_refused, _why_short, _with_attempts, _with_key,
+          _write_dead_job, _write_limit, _write_receipt, _write_schedule, ack, ack_batch, ack_jobs, ack_with_results,
+          acquire_lock, active_tenants, add_children, add_children, cancel, cancel_batch, check_in, check_in_tasks, check_out,
+          claim, claim_job, claim_next, claim_with_capacity, claim_with_key_prefetch, debounce, discard, end_claims, enqueue,
+          enqueue_batch, enqueue_once, erase_tenant, extend_calendar, fail, find_claims, fire_schedules, get_batch,
+          get_child_results, get_history, get_idempotency_key, get_job, get_parent, get_status, grant_application,
+          grant_operator, grant_producer, grant_scheduler, grant_viewer, grant_worker, heartbeat, is_notice, last_offset,
+          lead_schedules, mute, next_due, notify, notify_default, outbox_cancel, outbox_claim, outbox_claim_with_capacity,
+          outbox_claim_with_key_prefetch, outbox_enqueue, outbox_get_job, outbox_sweep_expired, outbox_sweep_expired, pause,
+          pause_schedule, payload_limit, publish, publish_batch, purge_history, read_stream, recover_claims, release, release,
+          release_lock, renew_lock, replace_job, reschedule, resign_schedules, resume, resume_schedule, retry, revive,
+          revoke_all, run_jobs, save_offset, schedule, set_dead_notice, set_history, set_limit, set_notify_default, set_payload,
+          set_payload_limit, set_progress, set_result, set_schedule, set_shared_limit, settle_batch, subscribe, sweep_all,
+          sweep_expired, sweep_expired, trigger_run, trigger_schedule, trim_stream, unschedule, unsubscribe, version,
+          wake_channel}'::pg_catalog.name[])
         -- End of generated lines
       ),
       -- The tables with user data, and the version that added each.
@@ -694,6 +694,15 @@ BEGIN
     FOR old IN SELECT p.oid FROM pg_catalog.pg_proc p WHERE p.pronamespace = to_regnamespace('@alkstore@') AND p.proname = '_admit_shares' LOOP
       EXECUTE format('ALTER FUNCTION %s RENAME TO _old__admit_shares', old);
     END LOOP;
+  END IF;
+END $$;
+
+-- Upgrade step from versions before 0.35.0. No claim since 0.34.0 calls _may_prefetch_slots, so it is renamed for
+-- replaced_objects.sql to drop.
+DO $$
+BEGIN
+  IF to_regprocedure('alkstore._may_prefetch_slots(text)') IS NOT NULL THEN
+    ALTER FUNCTION @alkstore@._may_prefetch_slots(text) RENAME TO _old__may_prefetch_slots;
   END IF;
 END $$;
 
@@ -1385,6 +1394,8 @@ END $$;
 -- There is no state column. A job is processing if claim_expires_at is set, and pending otherwise. The clock has whole seconds,
 -- and a lease is valid up to and including the second claim_expires_at. After that, the claim has lapsed.
 --
+-- A row with a negative ID and attempt number is a stand-in for a removed job (stand_ins.sql). That is why calls test attempts > 0.
+--
 -- The internal columns ready and due_at put each job into one of three partial indexes. This keeps delayed, in-flight,
 -- expired and blocked jobs out of the index that claims scan, however many of them there are.
 --
@@ -1834,11 +1845,6 @@ Errors: AK001 invalid_name, AK003 invalid_option.
 
 Example:
   SELECT alkstore.set_shared_limit(''emails'', rate => 100, per_s => 60);';
-
--- Only a claim that is under way during an upgrade from 0.33 calls this, so the next release can drop it.
-CREATE OR REPLACE FUNCTION @alkstore@._may_prefetch_slots(queue text) RETURNS boolean
-LANGUAGE sql IMMUTABLE
-AS $$ SELECT false $$;
 
 -- Does the work of _admit (admit.sql) for a tenant of a limited queue. `shared_row` and `shared_held` are to that limit what `limit_row`
 -- and `held` are to the tenant's own. Where the tenant has none, those two get the shared values, because they also mark the jobs as limited.
@@ -13388,6 +13394,7 @@ Example:
 --   has ever checked in, the claims that used it up are the only sign of a worker, and they suffice. The test for a running job
 --   comes last, because it counts all jobs.
 -- - Workers check in for the base queue, and its tenants share their handlers. A tenant can use only the idle ones besides its own.
+-- - `is_used_up` is false if the limit only counts as reached.
 -- - A base queue's row stands for its tenants too. `shared` says that its values are those of set_shared_limit.
 --
 -- It reads only public views, because front.sql copies its definition to the router. There it sees a worker's handlers on all shards.
@@ -13405,7 +13412,7 @@ settings AS (
     SELECT l.queue, l.concurrency, l.rate, l.per_s, false AS shared FROM @alkstore@.limits l
     UNION ALL SELECT l.queue, l.concurrency, l.rate, l.per_s, true FROM @alkstore@.shared_limits l) s
   WINDOW w AS (PARTITION BY s.queue))
-SELECT u.queue, l.concurrency, l.rate, l.per_s, l.shared
+SELECT u.queue, l.concurrency, l.rate, l.per_s, l.shared, u.held_by IS NOT NULL AS is_used_up
 FROM (
   SELECT u.*, split_part(u.queue, '/tenant=', 1) AS base,
     CASE WHEN u.queue IN (SELECT o.queue FROM settings o) THEN u.queue ELSE split_part(u.queue, '/tenant=', 1) || '/tenant=' END AS source
@@ -13710,7 +13717,7 @@ WITH sample AS MATERIALIZED (
     left(coalesce(CASE
       WHEN split_part(p.text, '"task"', 3) <> '' THEN @alkstore@._task_name(j.payload)
       WHEN strpos(p.text, '"task"') > 0 THEN
-        coalesce(substring(left(p.text, 300) FROM '^[{] *"task": *"([A-Za-z0-9_./:-]+)"'), @alkstore@._task_name(j.payload))
+        coalesce(substring(left(p.text, 300) FROM '^[{] *"task" *: *"([A-Za-z0-9_./:-]+)"'), @alkstore@._task_name(j.payload))
     END, ''), 200) COLLATE "C" AS task,
     split_part(left(j.retry_error, 100), chr(10), 1) AS error,
     -- One tenant can fill a sample although the others fail too.
@@ -13778,16 +13785,20 @@ FROM (
         OR t.id_span > 20 * t.jobs AND r.done > 5 * r.failed AND q.done > 5 * q.failed) IS NOT TRUE)) f
 WHERE f.place <= 5 GROUP BY f.base, f.total;
 
--- The finding about silent workers, for ../doctor.sql. It cannot be part of _doctor_claims: Citus has copied that view to its nodes,
--- where _activity does not exist.
+-- The findings about silent workers and long handlers of run_jobs, for ../doctor.sql. They cannot be part of _doctor_claims: Citus has
+-- copied that view to its nodes, where _activity does not exist.
 CREATE OR REPLACE VIEW @alkstore@._doctor_workers AS
 -- After a restart of the server, the workers need time to reconnect. `clock` then has no row, so nothing is reported.
 WITH clock AS (
   SELECT c.now FROM (SELECT @alkstore@._now() AS now) c
   WHERE c.now - date_trunc('second', pg_postmaster_start_time()) NOT BETWEEN '0 s' AND '45 s'
 ),
+running AS MATERIALIZED (SELECT nullif(current_setting('alkstore._running', true), '')::jsonb AS pids),  -- see _doctor_jobs
+-- pid is set while a handler of run_jobs is running the job.
 claim AS MATERIALIZED (
-  SELECT j.worker_id, j.claimed_at, j.claim_expires_at, j.visibility_timeout_s / 2 * interval '1 second' AS half_lease
+  SELECT
+    j.id, j.queue, j.attempts, j.worker_id, j.claimed_at, j.claim_expires_at, j.visibility_timeout_s / 2 * interval '1 second' AS half_lease,
+    (TABLE running) ->> hashtextextended('alkstore.run_jobs', j.id)::text AS pid
   FROM @alkstore@._job j
   WHERE NOT j.ready AND j.worker_id IS NOT NULL AND j.attempts > 0  -- not a stand-in (queue/stand_ins.sql)
 ),
@@ -13802,12 +13813,14 @@ SELECT
   'warning' AS severity, 'silent worker' AS finding, c.worker_id AS subject, greatest(l.seen_at, c.claimed_at) AS since,
   'silent: the worker holds ' || c.jobs || CASE c.jobs WHEN 1 THEN ' job' ELSE ' jobs' END || ', but has stopped checking in' AS detail,
   -- A loop, because Citus refuses a call for each row of a query on jobs.
-  'SELECT * FROM %1$s.jobs WHERE worker_id = %2$s;  -- if it is dead, run alkstore end-claims, or: DO $claims$ DECLARE q text; BEGIN'
+  'SELECT * FROM %1$s.jobs WHERE worker_id = %2$s;  -- '
+    || CASE WHEN starts_with(c.worker_id, 'sql:') THEN 'its next call of run_jobs ends these claims' ELSE 'if it is dead, run alkstore end-claims' END
+    || ', or: DO $claims$ DECLARE q text; BEGIN'
   ' FOR q IN SELECT DISTINCT queue FROM %1$s.jobs WHERE worker_id = %2$s LOOP PERFORM %1$s.end_claims(q, %2$s); END LOOP; END $claims$;'
     AS remedy
 FROM (
-  SELECT c.worker_id, count(*) AS jobs, max(c.claimed_at) AS claimed_at FROM claim c, clock WHERE c.claim_expires_at >= clock.now
-  GROUP BY c.worker_id) c
+  SELECT c.worker_id, count(*) AS jobs, max(c.claimed_at) AS claimed_at FROM claim c, clock
+  WHERE c.claim_expires_at >= clock.now AND c.pid IS NULL GROUP BY c.worker_id) c
 JOIN last_check_in l ON l.worker_id = c.worker_id, clock
 WHERE l.seen_at IS NOT NULL AND greatest(l.seen_at, c.claimed_at) < clock.now - interval '45 seconds'
 UNION ALL
@@ -13815,16 +13828,26 @@ UNION ALL
 -- heartbeat. The last 45 seconds of a lease are left out, because a graceful shutdown shortens its leases to about that.
 SELECT
   'warning', 'silent worker', c.worker_id, NULL,
-  'one process with this ID checks in, but another has stopped sending heartbeats for ' || c.missed
-    || CASE c.missed WHEN 1 THEN ' job' ELSE ' jobs' END,
-  'SELECT * FROM %1$s.jobs WHERE worker_id = %2$s;  -- if that process is dead, run alkstore end-claims'
+  'one process with this ID checks in, but another has stopped sending heartbeats for ' || cardinality(c.missed)
+    || CASE cardinality(c.missed) WHEN 1 THEN ' job' ELSE ' jobs' END,
+  'SELECT * FROM %1$s.jobs WHERE worker_id = %2$s;  -- if that process is dead: DO $claims$ DECLARE j record; BEGIN'
+  ' FOR j IN SELECT queue, job_id, attempts FROM %1$s.jobs WHERE (job_id, attempts) IN (' || array_to_string(c.missed, ', ') || ')'
+  ' LOOP PERFORM %1$s.end_claims(j.queue, %2$s, j.job_id, j.attempts); END LOOP; END $claims$;'
 FROM (
-  SELECT c.worker_id, count(*) AS held, count(*) FILTER (
-    WHERE c.claim_expires_at > clock.now + interval '45 seconds' AND c.claim_expires_at < clock.now + c.half_lease
+  SELECT c.worker_id, count(*) AS held, array_agg('(' || c.id || ', ' || c.attempts || ')' ORDER BY c.id) FILTER (
+    WHERE c.pid IS NULL AND c.claim_expires_at > clock.now + interval '45 seconds' AND c.claim_expires_at < clock.now + c.half_lease
       AND c.claimed_at < clock.now - c.half_lease) AS missed
   FROM claim c, clock WHERE c.claim_expires_at >= clock.now GROUP BY c.worker_id) c
 JOIN reported r ON r.worker_id = c.worker_id
-WHERE c.missed > 0 AND c.held > r.busy;
+WHERE c.missed IS NOT NULL AND c.held > r.busy
+UNION ALL
+-- _doctor_claims reports the long jobs whose leases look valid. A cancel would wait for this handler.
+(SELECT DISTINCT ON (split_part(c.queue, '/tenant=', 1))
+   'notice', 'long job', c.queue, c.claimed_at,
+   format('running: job %s is still being processed by %s', c.id, c.worker_id) COLLATE "default",  -- an upgrade cannot change the column
+   'SELECT * FROM pg_stat_activity WHERE pid = ' || c.pid || ';  -- to stop the handler: SELECT pg_cancel_backend(' || c.pid || ');'
+ FROM claim c, clock WHERE c.pid IS NOT NULL AND c.claim_expires_at < clock.now AND c.claimed_at < clock.now - interval '1 hour'
+ ORDER BY split_part(c.queue, '/tenant=', 1), c.claimed_at, c.id);
 
 -- Doctor's checks of privileges: roles that lack some of the grants that they need, and roles that have too many. In an ACL,
 -- grantee 0 is PUBLIC. ops/doctor.sql explains the columns and the placeholders in remedies.
@@ -14047,7 +14070,7 @@ found AS (
       WHEN l.expires_at < c.now THEN 'overdue: no scheduler is running (the last leader was ' || l.owner || ')'
       ELSE 'overdue: scheduler ' || l.owner || ' is the leader but is not enqueuing jobs'
     END AS detail,
-    'SELECT * FROM %1$s.fire_schedules();  -- then start a scheduler:  alkstore run-schedules' AS remedy
+    'SELECT * FROM %1$s.fire_schedules();  -- then repeat this call with pg_cron, or start a scheduler:  alkstore run-schedules' AS remedy
   FROM @alkstore@._schedule s CROSS JOIN clock c LEFT JOIN @alkstore@._lock l ON l.name = '__alkstore_scheduler'
   WHERE s.next_run_at < c.now - interval '1 minute' AND s.last_error IS NULL
   UNION ALL
@@ -14072,7 +14095,7 @@ found AS (
   SELECT
     CASE WHEN t.last_run_at > t.lost_run_at THEN 'notice' ELSE 'warning' END, 'skipped run', t.name, t.lost_run_at,
     'ago, a run was due that got no job, because the scheduler was too late',
-    'SELECT * FROM %1$s.schedule_status WHERE name = %2$s;  -- to make it up:  alkstore trigger-schedule NAME --scheduled-for '
+    'SELECT * FROM %1$s.schedule_status WHERE name = %2$s;  -- to make it up, call trigger_run, or:  alkstore trigger-schedule NAME --scheduled-for '
       || to_char(t.lost_run_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24":"MI":"SS"Z"')
   FROM @alkstore@._schedule_state t JOIN @alkstore@._schedule s USING (name), clock c WHERE t.lost_at BETWEEN c.now - interval '24 hours' AND c.now
   UNION ALL
@@ -14142,6 +14165,7 @@ ORDER BY split_part(s.queue, '/tenant=', 1), s.removed_at, s.job_id;
 
 CREATE OR REPLACE VIEW @alkstore@._doctor_queues AS
 WITH clock AS (SELECT @alkstore@._now() AS now),
+running AS MATERIALIZED (SELECT nullif(current_setting('alkstore._running', true), '')::jsonb AS pids),  -- see _doctor_jobs
 -- One row for each queue, and a further one for each worker's valid claims and lapsed claims.
 work AS MATERIALIZED (
   SELECT
@@ -14156,7 +14180,10 @@ work AS MATERIALIZED (
   FROM (
     -- Grouping twice compares the conditions once for each group instead of each job.
     SELECT
-      j.queue, j.condition, j.worker_id, count(*) AS jobs, min(j.expires_at) AS expires_at, max(j.job_id) AS job_id,
+      j.queue,
+      CASE WHEN j.state = 'processing' AND (TABLE running) ? hashtextextended('alkstore.run_jobs', j.job_id)::text THEN 'processing'
+        ELSE j.condition END AS condition,
+      j.worker_id, count(*) AS jobs, min(j.expires_at) AS expires_at, max(j.job_id) AS job_id,
       min(ARRAY[date_part('epoch', j.claimed_at)::bigint, j.job_id]) FILTER (WHERE j.claimed_at IS NOT NULL) AS first_claim,
       -- A job can be enqueued with a run_at far in the past, so its wait starts no earlier than created_at.
       min(coalesce(j.claim_expires_at, greatest(j.run_at, j.created_at))) AS since
@@ -14169,9 +14196,16 @@ live AS (
     min(w.expires_at) AS expires_at
   FROM work w GROUP BY w.queue, w.base
 ),
+-- The queues that run_jobs serves, judging by the worker ID of their last check-in.
+in_database AS MATERIALIZED (
+  SELECT split_part(a.queue, '/tenant=', 1) AS queue FROM @alkstore@._activity a WHERE a.seen_at IS NOT NULL
+  GROUP BY 1 HAVING max(a.seen_at) = max(a.seen_at) FILTER (WHERE starts_with(a.worker_id, 'sql:'))
+),
 -- The command that serves each queue, judging by its newest job. `alkstore work` would ack a task's job without running the task.
 command AS NOT MATERIALIZED (
-  SELECT w.queue, CASE WHEN (SELECT left(j.payload::text, 1000) LIKE '{%"task":%' FROM @alkstore@._job j WHERE j.id = w.job_id)
+  SELECT w.queue, CASE WHEN w.queue IN (TABLE in_database)
+    THEN 'CALL %1$s.run_jobs(%2$s, ''HANDLER'');  (with pg_cron, look for the error in cron.job_run_details)'
+    WHEN (SELECT left(j.payload::text, 1000) ~ '^[{].*"task"[[:space:]]*:' FROM @alkstore@._job j WHERE j.id = w.job_id)
     THEN 'alkstore worker MODULE:' || 'APP  (in Django: manage.py alkstore_worker)'
     WHEN w.has_tenants THEN 'alkstore work --tenants %3$s' ELSE 'alkstore work %3$s' END AS text
   FROM (SELECT w.base AS queue, max(w.job_id) AS job_id, bool_or(w.queue <> w.base) AS has_tenants FROM work w GROUP BY w.base) w
@@ -14180,7 +14214,7 @@ held AS MATERIALIZED (TABLE @alkstore@._held_queues),
 held_by_keys AS MATERIALIZED (TABLE @alkstore@._held_by_keys),
 -- The queues and tenants whose jobs the base queue's limit holds.
 sharing AS (
-  SELECT w.queue, h.shared FROM work w JOIN held h ON h.queue = w.base AND w.queue <> w.base || '/tenant=__alkstore_notices'
+  SELECT w.queue, w.base, h.shared FROM work w JOIN held h ON h.queue = w.base AND w.queue <> w.base || '/tenant=__alkstore_notices'
 ),
 -- A pause applies by name, even to an outbox, and is reported under the name that must be resumed.
 backlog AS (
@@ -14189,6 +14223,7 @@ backlog AS (
     CASE
       WHEN paused.queue IS NOT NULL THEN 'paused'
       WHEN l.queue IN (SELECT p.queue FROM @alkstore@._paused_queue p) THEN 'paused tenant'
+      WHEN l.queue <> l.base AND l.queue IN (SELECT h.queue FROM held h WHERE h.is_used_up) THEN 'held by limit tenant'
       WHEN l.queue IN (SELECT s.queue FROM sharing s WHERE s.shared) THEN 'held by limit shared'
       WHEN l.queue IN (SELECT s.queue FROM sharing s) THEN 'held by limit'
       WHEN l.queue IN (SELECT h.queue FROM held h) THEN 'held by limit tenant'
@@ -14216,9 +14251,11 @@ oldest AS (
 behind AS (
   SELECT DISTINCT ON (b.base, b.state)
     b.queue, b.since, c.now - b.since AS waits, b.has_tenants, b.claimable, b.state = 'held by limit shared' AS shared,
-    b.has_tenants AND b.base NOT IN (SELECT w.base FROM work w WHERE w.processing > 0 AND w.queue <> w.base) AS may_skip_tenants,
+    b.has_tenants AND b.base NOT IN (TABLE in_database)
+      AND b.base NOT IN (SELECT w.base FROM work w WHERE w.processing > 0 AND w.queue <> w.base) AS may_skip_tenants,
     s.queue IS NOT NULL AS is_served, s.has_idle,
-    '; all handlers (--concurrency) are busy, and ' || longest.text AS all_busy,
+    '; all handlers ' || CASE WHEN b.base IN (TABLE in_database) THEN '' ELSE '(--concurrency) ' END || 'are busy, and ' || longest.text
+      AS all_busy,
     CASE WHEN longest.run_s >= 120 THEN '; ' || longest.text END AS slow_job,
     replace(replace(b.state, ' tenant', ''), ' shared', '') AS finding,
     b.claimable || CASE b.claimable WHEN 1 THEN ' job is' ELSE ' jobs are' END || ' ready to run' AS detail
@@ -14231,7 +14268,7 @@ behind AS (
   LEFT JOIN oldest o ON o.queue = b.queue, clock c,
   LATERAL (
     SELECT k.run_s, 'job ' || k.first_claim[2] || ' has run the longest, for '
-      || CASE WHEN k.run_s < 120 THEN k.run_s || ' seconds' ELSE k.run_s / 60 || ' minutes' END AS text
+      || CASE WHEN k.run_s < 120 THEN k.run_s || CASE k.run_s WHEN 1 THEN ' second' ELSE ' seconds' END ELSE k.run_s / 60 || ' minutes' END AS text
     FROM (
       SELECT k.first_claim, date_part('epoch', c.now)::bigint - k.first_claim[1] AS run_s
       FROM (SELECT CASE b.state WHEN 'falls behind' THEN s.first_claim ELSE o.first_claim END AS first_claim) k) k) longest
@@ -14277,8 +14314,9 @@ errors AS (
 dead AS MATERIALIZED (
   SELECT
     e.queue, ((SELECT t.by_queue FROM dead_totals t) -> e.queue)::bigint AS total,
-    min(left(e.line, 100)) AS error, max(left(e.line, 100)) AS other_error, sum(e.jobs) AS jobs
-  FROM errors e GROUP BY e.queue, (SELECT g.error_group FROM @alkstore@._jobs_by_error g WHERE g.job_id = e.job_id)
+    min(left(e.line, 100)) AS error, max(left(e.line, 100)) AS other_error, sum(e.jobs) AS jobs,
+    (SELECT g.error_group FROM @alkstore@._jobs_by_error g WHERE g.job_id = e.job_id) AS error_group
+  FROM errors e GROUP BY e.queue, error_group
 ),
 dead_children AS MATERIALIZED (
   SELECT
@@ -14305,6 +14343,8 @@ SELECT
   concat('behind: ', b.detail, b.all_busy),
   'SELECT * FROM %1$s.activity WHERE queue = %2$s ORDER BY minute DESC LIMIT 60;  -- '
     || CASE WHEN b.has_idle THEN 'a worker is idle, so read its log, and look for an open transaction that has locked these jobs'
+      WHEN b.queue IN (TABLE in_database)
+      THEN 'schedule more calls of run_jobs with cron.schedule, each with its own worker_id, or make the handler faster'
       ELSE 'raise --concurrency, add workers, or make the handler faster' END
     || CASE WHEN b.may_skip_tenants THEN '; to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants' ELSE '' END
 FROM behind b
@@ -14319,7 +14359,8 @@ SELECT
   'SELECT task, count(*) FROM %1$s.live_job_details WHERE full_queue = %2$s GROUP BY task;  -- '
     || CASE WHEN f.may_skip_tenants
       THEN 'to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants; otherwise ' ELSE '' END
-    || 'limit this tenant with alkstore limit, or pause it: SELECT %1$s.pause(%2$s);'
+    || 'limit this tenant with ' || CASE WHEN f.base IN (TABLE in_database) THEN 'set_limit' ELSE 'alkstore limit' END
+    || ', or pause it: SELECT %1$s.pause(%2$s);'
 FROM flood f
 UNION ALL
 SELECT
@@ -14327,7 +14368,8 @@ SELECT
   CASE WHEN b.shared THEN 'held by its shared limit of ' ELSE 'held by its limit of ' END
     || concat_ws(' and ', h.concurrency || ' at once', h.rate || ' per ' || CASE h.per_s
       WHEN 1 THEN 'second' WHEN 60 THEN 'minute' WHEN 3600 THEN 'hour' WHEN 86400 THEN 'day' ELSE h.per_s || ' seconds' END)
-    || ': ' || b.detail || coalesce(CASE WHEN h.concurrency IS NOT NULL THEN b.slow_job END, ''),
+    || ': ' || b.detail || coalesce(CASE WHEN h.concurrency IS NOT NULL THEN b.slow_job END, '')
+    || CASE WHEN b.queue IN (SELECT s.queue FROM sharing s WHERE s.queue <> s.base) THEN '; the queue''s limit also holds this tenant' ELSE '' END,
   'SELECT * FROM %1$s.' || CASE WHEN b.shared THEN 'shared_limits' WHEN b.has_tenants THEN 'limit_usage' ELSE 'limits' END
     || ' WHERE queue = %2$s;  -- to raise the limit, for example: SELECT %1$s.'
     || CASE WHEN b.shared THEN 'set_shared_limit' ELSE 'set_limit' END || '(%2$s'
@@ -14378,7 +14420,8 @@ SELECT
   format(
     CASE d.total WHEN 1 THEN '1 dead job, with %3$s' ELSE '%s dead jobs, %s with %s' END, d.total,
     CASE WHEN sum(d.jobs) < d.total THEN 'about ' ELSE '' END || div(max(d.jobs) * d.total, sum(d.jobs)),
-    (array_agg(CASE d.error WHEN d.other_error THEN 'the error: ' ELSE 'an error like: ' END || d.error ORDER BY d.jobs DESC, d.error))[1]),
+    (array_agg(CASE d.error WHEN d.other_error THEN 'the error: ' || d.error ELSE 'an error like: ' || left(d.error_group, 100) END
+      ORDER BY d.jobs DESC, d.error))[1]),
   'SELECT job_id, split_part(last_error, chr(10), 1) AS error FROM %1$s.dead_job_details WHERE queue = %2$s;' || CASE
     WHEN d.queue IN (TABLE needs_children) THEN
       '  -- some have dead children in other queues; retry those first, or all dead jobs together:  alkstore revive --all-queues --all'
@@ -14518,6 +14561,11 @@ DECLARE
   highest_job_id bigint := greatest(
     (SELECT max(j.id) FROM @alkstore@._job j), (SELECT max(d.id) FROM @alkstore@._dead_job d), (SELECT max(a.job_id) FROM @alkstore@._attempt a));
 BEGIN
+  -- A running handler of run_jobs can neither check in nor commit a heartbeat, but it holds an advisory lock for its job. The views
+  -- must not read pg_locks beside the jobs, so this setting gives them an object that maps each lock's key to its process.
+  PERFORM set_config('alkstore._running', coalesce(jsonb_object_agg((l.classid::bigint << 32) | l.objid::bigint, l.pid), '{}')::text, true)
+  FROM pg_catalog.pg_locks l JOIN pg_catalog.pg_database d ON d.oid = l.database
+  WHERE d.datname = current_database() AND l.locktype = 'advisory' AND l.objsubid = 1 AND l.mode = 'ShareLock';
   RETURN QUERY TABLE @alkstore@._doctor_queues;
   RETURN QUERY TABLE @alkstore@._doctor_claims;
   RETURN QUERY TABLE @alkstore@._doctor_history;
@@ -15217,7 +15265,7 @@ Errors: AK001 invalid_name.
 Example:
   SELECT * FROM alkstore.outbox_sweep_expired(''webhooks'');';
 
--- run_jobs is a worker that runs inside PostgreSQL. It checks its arguments, and then repeats steps 2 to 8 for each job.
+-- run_jobs is a worker that runs inside PostgreSQL. It checks its arguments, and then repeats steps 2 to 9 for each job.
 --
 -- A procedure that commits can have neither SECURITY DEFINER nor a SET clause. It therefore runs with the caller's privileges, and
 -- sets search_path first and after every COMMIT but the last. Its declarations are resolved before that, so they qualify every name.
@@ -15226,7 +15274,9 @@ Example:
 -- Only the handler's transaction has the default isolation level. Above READ COMMITTED, concurrent claims and check-ins would fail.
 --
 -- Changes: only through public calls and the handler.
--- Locks: those of the calls, until the next COMMIT. The job's row stays locked while its handler runs.
+-- Locks: those of the calls, until the next COMMIT. A live call always has a lock that protects its claim from step 2 of another call:
+--   the job's row while the handler runs, and otherwise claim_lock, shared. That is a session lock, because it must outlast a COMMIT.
+--   The handler's transaction also takes an advisory lock for its job, by which doctor knows that the handler is running.
 
 CREATE OR REPLACE PROCEDURE @alkstore@.run_jobs(
   queue text,
@@ -15241,18 +15291,22 @@ DECLARE
   handler pg_catalog.text COLLATE pg_catalog."C" := handler;
   worker_id pg_catalog.text COLLATE pg_catalog."C" := worker_id;
   caller_path pg_catalog.text COLLATE pg_catalog."C" := pg_catalog.current_setting('search_path');
-  handler_id pg_catalog.regprocedure :=
-    pg_catalog.to_regprocedure(handler OPERATOR(pg_catalog.||) '(pg_catalog.json, pg_catalog.text)');
-  jsonb_handler_id pg_catalog.regprocedure :=
-    pg_catalog.to_regprocedure(handler OPERATOR(pg_catalog.||) '(pg_catalog.jsonb, pg_catalog.text)');
+  handler_id pg_catalog.regprocedure := COALESCE(
+    pg_catalog.to_regprocedure(handler OPERATOR(pg_catalog.||) '(pg_catalog.json, pg_catalog.text)'),
+    pg_catalog.to_regprocedure(handler OPERATOR(pg_catalog.||) '(pg_catalog.json, pg_catalog.text, bigint, bigint)'));
+  jsonb_handler_id pg_catalog.regprocedure := COALESCE(
+    pg_catalog.to_regprocedure(handler OPERATOR(pg_catalog.||) '(pg_catalog.jsonb, pg_catalog.text)'),
+    pg_catalog.to_regprocedure(handler OPERATOR(pg_catalog.||) '(pg_catalog.jsonb, pg_catalog.text, bigint, bigint)'));
   handler_call pg_catalog.text COLLATE pg_catalog."C";
   stop_at pg_catalog.timestamptz;
   is_stopping boolean;
   cancellation pg_catalog.text COLLATE pg_catalog."C";
+  claim_lock bigint;
+  has_recovered boolean := false;
   -- The current attempt.
   job pg_catalog.record;
   started_at pg_catalog.timestamptz;
-  outcome pg_catalog.text COLLATE pg_catalog."C";  -- done, retried or released
+  outcome pg_catalog.text COLLATE pg_catalog."C";  -- done, retried, failed, released or conflict
   -- For the next check-in.
   reported_at pg_catalog.timestamptz := pg_catalog.clock_timestamp();
   busy int;
@@ -15273,14 +15327,15 @@ BEGIN
   DECLARE
     timeout interval := pg_catalog.current_setting('statement_timeout')::interval;
   BEGIN
-    SELECT format('SELECT %s.%I($1, $2)', p.pronamespace::regnamespace, p.proname) INTO handler_call
+    SELECT format('SELECT %s.%I($1, $2%s)', p.pronamespace::regnamespace, p.proname, CASE p.pronargs WHEN 4 THEN ', $3, $4' END)
+    INTO handler_call
     FROM pg_catalog.pg_proc p WHERE p.oid = handler_id AND p.prokind = 'f' AND has_function_privilege(p.oid, 'EXECUTE');
     IF handler_id IS NULL AND jsonb_handler_id IS NOT NULL THEN
       RAISE EXCEPTION 'invalid_option: handler % takes its payload as jsonb, but must take json', handler
-        USING ERRCODE = 'AK003', HINT = 'Declare it with (payload json, queue text), and use payload::jsonb inside it.';
+        USING ERRCODE = 'AK003', HINT = 'Declare it with payload json, and use payload::jsonb inside it.';
     ELSIF handler_call IS NULL THEN
-      RAISE EXCEPTION 'invalid_option: handler %(json, text) is not a function that role % can execute',
-        handler, current_user USING ERRCODE = 'AK003';
+      RAISE EXCEPTION 'invalid_option: handler % is not a function that role % can execute', handler, current_user
+        USING ERRCODE = 'AK003', HINT = 'Its parameters must be (json, text) or (json, text, bigint, bigint).';
     ELSIF (for_s > 0 AND for_s <= 2147483647) IS NOT TRUE THEN
       RAISE EXCEPTION 'invalid_option: for_s must be positive and at most 2147483647, but is %', for_s
         USING ERRCODE = 'AK003';
@@ -15295,6 +15350,7 @@ BEGIN
   stop_at := clock_timestamp() + make_interval(secs => for_s);
   -- Successive calls share an ID and never check out, so that the worker stays listed between them.
   worker_id := coalesce(worker_id, 'sql:' || left(queue, 60));
+  claim_lock := hashtextextended('alkstore.run_jobs ' || worker_id, 0);
 
   LOOP
     COMMIT;  -- "invalid transaction termination" here means that the CALL is inside a transaction block
@@ -15304,7 +15360,14 @@ BEGIN
     SELECT NULL::bigint AS job_id, NULL::text AS stopped_by, NULL::timestamptz AS run_at, NULL::timestamptz AS claimed_at
     INTO job;
 
-    -- 2. Claim one job. If claim_next fails, try the queue and each of its tenants separately.
+    -- 2. Once in each call, end this worker ID's claims that no lock protects, because their calls have ended.
+    IF NOT has_recovered AND pg_try_advisory_xact_lock(claim_lock) THEN
+      PERFORM @alkstore@.end_claims(queue, worker_id);
+      has_recovered := true;
+      CONTINUE;
+    END IF;
+
+    -- 3. Claim one job. If claim_next fails, try the queue and each of its tenants separately.
     <<claim>>
     DECLARE
       ready CONSTANT pg_catalog.regclass := '@alkstore@._job_ready'::pg_catalog.regclass;
@@ -15337,6 +15400,7 @@ BEGIN
       dead_rows := pg_stat_get_xact_tuples_returned(ready) - pg_stat_get_xact_tuples_fetched(ready)
         + pg_stat_get_xact_tuples_returned(due) - pg_stat_get_xact_tuples_fetched(due) - dead_rows_before;
       IF job.job_id IS NOT NULL THEN
+        PERFORM pg_advisory_lock_shared(claim_lock);
         busy := 1;
       ELSIF job.stopped_by IS DISTINCT FROM 'more' THEN
         busy := 0;
@@ -15344,7 +15408,7 @@ BEGIN
       END IF;
     END claim;
 
-    -- 3. Choose when to poll again. Under an old snapshot, a poll reads the dead rows of all jobs that have finished
+    -- 4. Choose when to poll again. Under an old snapshot, a poll reads the dead rows of all jobs that have finished
     -- since, so such slow claims get only a share of the time.
     <<cool_down>>
     DECLARE
@@ -15376,7 +15440,7 @@ BEGIN
       END IF;
     END cool_down;
 
-    -- 4. Check in with the attempts that step 8 has counted: at intervals, when the list is full, and before returning.
+    -- 5. Check in with the attempts that step 9 has counted: at intervals, when the list is full, and before returning.
     -- A change of `busy` is reported at once, or doctor would see an idle worker beside a backlog.
     <<report>>
     DECLARE
@@ -15393,14 +15457,14 @@ BEGIN
         worker_id, queue, handlers => 1, busy => busy,
         done => (SELECT count(*) FROM unnest(attempts) a WHERE a ->> 'outcome' = 'done'),
         retried => (SELECT count(*) FROM unnest(attempts) a WHERE a ->> 'outcome' = 'retried'),
+        failed => (SELECT count(*) FROM unnest(attempts) a WHERE a ->> 'outcome' = 'failed'),
         waited => array_agg(cardinality(array_positions(buckets.waited, n)) ORDER BY n),
         took => array_agg(cardinality(array_positions(buckets.took, n)) ORDER BY n))
       FROM generate_series(0, 39) n, (
         SELECT ARRAY(SELECT width_bucket((a -> 'waited_ms')::bigint, b.starts) FROM unnest(attempts) a) AS waited,
           ARRAY(SELECT width_bucket((a -> 'took_ms')::bigint, b.starts) FROM unnest(attempts) a) AS took
         FROM (SELECT ARRAY(SELECT 1::bigint << generate_series(0, 38))) b (starts)) buckets;
-      -- A role that was granted single functions may lack this one.
-      IF attempts <> '{}' AND has_function_privilege('@alkstore@.check_in_tasks'::regproc, 'EXECUTE') THEN
+      IF attempts <> '{}' THEN
         PERFORM @alkstore@.check_in_tasks(queue, jsonb_agg(jsonb_build_object(
           'task', alike.a -> 'task',
           alike.a ->> 'outcome', alike.n,
@@ -15413,7 +15477,7 @@ BEGIN
       attempts := '{}';
     END report;
 
-    -- 5. Commit the claim, so that the attempt counts even if the handler ends the session. With no job, stop or wait.
+    -- 6. Commit the claim, so that the attempt counts even if the handler ends the session. With no job, stop or wait.
     COMMIT;
     SET LOCAL search_path = pg_catalog, pg_temp;
     EXIT WHEN is_stopping;
@@ -15425,10 +15489,14 @@ BEGIN
       CONTINUE;
     END IF;
 
-    -- 6. Run the handler and ack the job. An error rolls both back, and the job is retried.
+    -- 7. Run the handler, and ack the job unless the handler has settled it. An error rolls both back, and the job is retried.
     <<run>>
     DECLARE
+      caller CONSTANT pg_catalog.text COLLATE pg_catalog."C" := SESSION_USER::pg_catalog.text;
+      caller_role CONSTANT pg_catalog.text COLLATE pg_catalog."C" := pg_catalog.current_setting('role');
       is_acking boolean := false;
+      is_acked boolean;
+      settled pg_catalog.record;
       detail pg_catalog.text COLLATE pg_catalog."C";
       hint pg_catalog.text COLLATE pg_catalog."C";
       location pg_catalog.text COLLATE pg_catalog."C";
@@ -15437,21 +15505,36 @@ BEGIN
       -- never committed: the ack or retry ends it, and a crash rolls it back. False means that the claim is lost.
       IF NOT @alkstore@.heartbeat(job.queue, job.job_id, job.attempt, extend_s => 2147483647) THEN
         PERFORM @alkstore@.release(job.queue, job.job_id, job.attempt);  -- a cancelled job gives up its key and slot
+        PERFORM pg_advisory_unlock_shared(claim_lock);
         CONTINUE;
       END IF;
+      PERFORM pg_advisory_unlock_shared(claim_lock), pg_advisory_xact_lock_shared(hashtextextended('alkstore.run_jobs', job.job_id));
       started_at := clock_timestamp();
       BEGIN
         PERFORM set_config('search_path', caller_path, true);  -- for the handler and its deferred triggers
-        EXECUTE handler_call USING job.payload, job.queue;
-        is_acking := true;
-        IF NOT @alkstore@.ack(job.queue, job.job_id, job.attempt) THEN
-          RAISE 'the handler must not settle or cancel its own job';
+        EXECUTE handler_call USING job.payload, job.queue, job.job_id, job.attempt;
+        IF SESSION_USER OPERATOR(pg_catalog.<>) caller OR pg_catalog.current_setting('role') OPERATOR(pg_catalog.<>) caller_role THEN
+          SET CONSTRAINTS ALL IMMEDIATE;  -- deferred triggers must run with the handler's role
+          PERFORM pg_catalog.set_config('session_authorization', caller, false), pg_catalog.set_config('role', caller_role, false);
         END IF;
+        is_acking := true;
+        is_acked := @alkstore@.ack(job.queue, job.job_id, job.attempt);  -- if the handler cancelled the job, this frees its key and slot
         is_acking := false;
         SET CONSTRAINTS ALL IMMEDIATE;  -- an error at COMMIT could not be caught
         SET LOCAL search_path = pg_catalog, pg_temp;
         outcome := 'done';
+        IF NOT is_acked THEN
+          SELECT j.state, j.attempts - j.released AS counted_attempt INTO settled FROM @alkstore@.get_job(job.queue, job.job_id) j;
+          IF settled.state = 'processing' THEN  -- without an outcome, the job would take effect again
+            RAISE 'the handler let the lease of its own job expire' USING HINT = 'Do not call heartbeat or end_claims for that job.';
+          ELSIF settled.state = 'dead' THEN
+            outcome := 'failed';
+          ELSIF settled.state = 'pending' THEN
+            outcome := CASE WHEN settled.counted_attempt < job.counted_attempt THEN 'released' ELSE 'retried' END;
+          END IF;
+        END IF;
       EXCEPTION WHEN OTHERS OR assert_failure OR query_canceled THEN  -- OTHERS does not include these two
+        PERFORM pg_advisory_lock_shared(claim_lock);  -- a conflict would unlock the job's row
         IF SQLSTATE = '40001' AND is_acking THEN  -- serialization_failure, which the outer block handles
           RAISE;
         ELSIF SQLSTATE = '57014' THEN  -- statement_timeout or pg_cancel_backend() must still end the call
@@ -15462,24 +15545,26 @@ BEGIN
         PERFORM @alkstore@.retry(job.queue, job.job_id, job.attempt, concat_ws(
           chr(10), SQLERRM, 'SQLSTATE: ' || SQLSTATE, 'DETAIL: ' || nullif(detail, ''), 'HINT: ' || nullif(hint, ''),
           'CONTEXT: ' || location));
-        outcome := 'retried';
+        PERFORM pg_advisory_unlock_shared(claim_lock);
+        outcome := CASE WHEN job.counted_attempt < job.max_attempts THEN 'retried' ELSE 'failed' END;
       END;
     EXCEPTION WHEN serialization_failure THEN  -- in the heartbeat, ack or retry, so the job is not to blame
-      outcome := 'released';
+      outcome := 'conflict';
     END run;
 
-    -- 7. Commit the outcome. A release needs a new transaction, because the same snapshot would fail again.
-    IF outcome = 'released' THEN
+    -- 8. Commit the outcome. After a conflict, the release needs a new transaction, because the same snapshot would fail again.
+    IF outcome = 'conflict' THEN
       ROLLBACK;
       SET LOCAL search_path = pg_catalog, pg_temp;
       SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
       PERFORM @alkstore@.release(job.queue, job.job_id, job.attempt);
+      PERFORM pg_advisory_unlock_shared(claim_lock);
       CONTINUE;
     END IF;
     COMMIT;
     SET LOCAL search_path = pg_catalog, pg_temp;
 
-    -- 8. Count the attempt for the next check-in, under the name of its task.
+    -- 9. Count the attempt for the next check-in, under the name of its task.
     <<count_attempt>>
     DECLARE
       -- An unsupported Unicode escape anywhere in the payload makes -> fail, so escapes are disabled for the lookup.
@@ -15488,6 +15573,7 @@ BEGIN
       task pg_catalog.json;
       task_name pg_catalog.text COLLATE pg_catalog."C";
     BEGIN
+      EXIT count_attempt WHEN outcome = 'released';
       BEGIN  -- the same as _task_name (ops/job_details.sql), which only viewers may call
         task := replace(replace(job.payload::text, repeat(chr(92), 2), enabled || '005c'), enabled, disabled)::json -> 'task';
         task_name := CASE WHEN json_typeof(task) = 'string' THEN replace(task::text, disabled, enabled)::json #>> '{}' END;
@@ -15501,7 +15587,7 @@ BEGIN
         'took_ms', greatest(floor(1000 * extract(epoch FROM clock_timestamp() - started_at)), 0));
     END count_attempt;
 
-    IF poll_at IS NOT NULL AND cancellation IS NULL THEN  -- the cooldown of step 3
+    IF poll_at IS NOT NULL AND cancellation IS NULL THEN  -- the cooldown of step 4
       PERFORM pg_sleep_until(least(stop_at, poll_at));
     END IF;
   END LOOP;
@@ -15516,10 +15602,11 @@ COMMENT ON PROCEDURE @alkstore@.run_jobs(text, text, double precision, boolean, 
 error rolls them back and retries the job. The procedure commits, so send the CALL by itself, outside a transaction block.
 
 - `handler`: the name of a function that takes `(payload json, queue text)`. It is found and run with the caller''s
-  `search_path` and privileges.
+  `search_path` and privileges. To settle its own job, as with `fail`, it also takes `job_id bigint, attempt bigint`.
 - `for_s`: stop claiming after this many seconds, which can be a fraction.
 - `until_idle`: also return as soon as no job can be claimed.
-- `worker_id`: the name under which the worker checks in. Default: `sql:<queue>`.
+- `worker_id`: the name under which the worker checks in. Default: `sql:<queue>`. The call first ends the claims that
+  earlier calls with this ID have left.
 
 Errors: AK001 invalid_name, AK003 invalid_option.
 
@@ -16232,7 +16319,10 @@ BEGIN
       ('{0, 32, 0}', 'SELECT ON', '_origin', '{_job_id_seq}'),
       ('{0, 32, 0}', 'SELECT ON', '_two_phase', '{_job}'),
       ('{0, 32, 0}', 'SELECT ON', '_jobs_by_stand_in', '{jobs}'),
-      ('{0, 34, 0}', 'SELECT ON', '_held_by_keys', '{claim}')
+      ('{0, 34, 0}', 'SELECT ON', '_held_by_keys', '{claim}'),
+      ('{0, 35, 0}', 'EXECUTE ON FUNCTION', 'end_claims', '{run_jobs}'),
+      ('{0, 35, 0}', 'EXECUTE ON FUNCTION', 'get_job', '{run_jobs}'),
+      ('{0, 35, 0}', 'EXECUTE ON FUNCTION', 'check_in_tasks', '{run_jobs}')
       -- End of generated lines
     ) n (since, privilege, item, held) ON g.name = ANY (n.held::text[])
     WHERE g.privilege IN ('SELECT', 'EXECUTE') AND current_setting('alkstore.upgrade_from')::int[] < n.since::int[]

@@ -133,10 +133,6 @@ DROP VIEW IF EXISTS main.__alkstore_add_stand_in;
 --> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_add_task_period;
 --> statement-breakpoint
-DROP VIEW IF EXISTS main.__alkstore_admit;
---> statement-breakpoint
-DROP VIEW IF EXISTS main.__alkstore_admit_shared;
---> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_allowance;
 --> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_awaited;
@@ -198,8 +194,6 @@ DROP VIEW IF EXISTS main.__alkstore_check_stream_name;
 DROP VIEW IF EXISTS main.__alkstore_check_target;
 --> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_check_task;
---> statement-breakpoint
-DROP VIEW IF EXISTS main.__alkstore_claim;
 --> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_claim_fitting;
 --> statement-breakpoint
@@ -291,15 +285,9 @@ DROP VIEW IF EXISTS main.__alkstore_fire_latest;
 --> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_fire_schedule;
 --> statement-breakpoint
-DROP VIEW IF EXISTS main.__alkstore_forget_attempt;
---> statement-breakpoint
-DROP VIEW IF EXISTS main.__alkstore_forget_batch;
---> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_forget_child;
 --> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_forget_event;
---> statement-breakpoint
-DROP VIEW IF EXISTS main.__alkstore_forget_status;
 --> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_free_task_name;
 --> statement-breakpoint
@@ -369,6 +357,10 @@ DROP VIEW IF EXISTS main.__alkstore_postpone;
 --> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_promote;
 --> statement-breakpoint
+DROP VIEW IF EXISTS main.__alkstore_prunable;
+--> statement-breakpoint
+DROP VIEW IF EXISTS main.__alkstore_prune;
+--> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_prune_check_ins;
 --> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_prune_inherited_limits;
@@ -376,6 +368,8 @@ DROP VIEW IF EXISTS main.__alkstore_prune_inherited_limits;
 DROP VIEW IF EXISTS main.__alkstore_prune_keys;
 --> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_prune_locks;
+--> statement-breakpoint
+DROP VIEW IF EXISTS main.__alkstore_prune_oldest;
 --> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_purge_range;
 --> statement-breakpoint
@@ -693,11 +687,23 @@ DROP TRIGGER IF EXISTS main.__alkstore_key_notice;
 --> statement-breakpoint
 DROP TRIGGER IF EXISTS main.__alkstore_key_related;
 --> statement-breakpoint
+DROP VIEW IF EXISTS main.__alkstore_admit;
+--> statement-breakpoint
+DROP VIEW IF EXISTS main.__alkstore_admit_shared;
+--> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_check_job;
 --> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_check_ttl;
 --> statement-breakpoint
+DROP VIEW IF EXISTS main.__alkstore_claim;
+--> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_due_boundary;
+--> statement-breakpoint
+DROP VIEW IF EXISTS main.__alkstore_forget_attempt;
+--> statement-breakpoint
+DROP VIEW IF EXISTS main.__alkstore_forget_batch;
+--> statement-breakpoint
+DROP VIEW IF EXISTS main.__alkstore_forget_status;
 --> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_swept_with;
 --> statement-breakpoint
@@ -1059,9 +1065,9 @@ BEGIN
   SELECT
     j.id, j.attempts, j.queue, iif(j.claim_expires_at < c.now, 'lapsed', NEW.outcome), j.worker_id, j.run_at, j.claimed_at,
     min(max(j.claim_expires_at, j.claimed_at), c.now), c.now + s.history_s, NEW.error,
-    iif(NEW.outcome IN ('done', 'cancelled'), coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)), NULL)
+    iif(NEW.outcome IN ('done', 'cancelled'), coalesce(j.payload, (SELECT payload FROM __alkstore_payload WHERE id = j.id)), NULL)
   FROM __alkstore_job_2 j CROSS JOIN __alkstore_queue_setting s ON s.queue = coalesce(
-    (SELECT o.queue FROM __alkstore_queue_setting o WHERE o.queue = j.queue AND o.history_s IS NOT NULL),
+    (SELECT queue FROM __alkstore_queue_setting WHERE queue = j.queue AND history_s IS NOT NULL),
     substr(j.queue, 1, instr(j.queue, '/tenant=') - 1))
   CROSS JOIN __alkstore_clock c
   WHERE j.id = NEW.id AND j.claim_expires_at IS NOT NULL AND s.history_s IS NOT NULL;
@@ -1097,7 +1103,7 @@ BEGIN
     WHERE d.id = c.id AND b.id = NEW.id
       AND substr(d.queue, instr(d.queue || '/tenant=', '/tenant=')) = substr(b.queue, instr(b.queue || '/tenant=', '/tenant='))), ''), NEW.now
   FROM __alkstore_child c NOT INDEXED
-  WHERE c.id = (
+  WHERE id = (
     SELECT max(id) FROM __alkstore_child INDEXED BY __alkstore_child_parent
     WHERE parent_id = NEW.id
       AND outcome = (SELECT min(outcome) FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id));
@@ -1119,7 +1125,7 @@ BEGIN
     WHERE id = NEW.job_id AND queue = NEW.queue AND attempts IN (0, (SELECT released FROM __alkstore_batch WHERE id = NEW.job_id)))
     AND NOT EXISTS (
       SELECT 1 FROM __alkstore_batch b
-      WHERE b.id = NEW.job_id AND +b.queue = NEW.queue AND NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = b.id)
+      WHERE id = NEW.job_id AND +queue = NEW.queue AND NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = b.id)
         AND EXISTS (SELECT 1 FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = b.id AND outcome IS NULL));
   SELECT CASE
     WHEN p.expires_at IS NOT NULL
@@ -1183,11 +1189,10 @@ BEGIN
   UPDATE __alkstore_job_2 SET ready = iif(due_at = 0, 1, due_at <= (SELECT now FROM __alkstore_clock))
     AND NOT EXISTS (SELECT 1 FROM __alkstore_failed_batch WHERE id = __alkstore_job_2.id)
   WHERE id = (
-    SELECT c.parent_id FROM __alkstore_child c
-    WHERE c.id = NEW.id AND NOT EXISTS (
-      SELECT 1 FROM __alkstore_child o INDEXED BY __alkstore_child_parent
-      WHERE o.parent_id = c.parent_id AND o.outcome IS NULL AND o.id <> c.id))
-    AND ready = 2 AND (SELECT b.cancelled_at FROM __alkstore_batch b WHERE b.id = __alkstore_job_2.id) IS NULL;
+    SELECT parent_id FROM __alkstore_child c
+    WHERE id = NEW.id AND NOT EXISTS (
+      SELECT 1 FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = c.parent_id AND outcome IS NULL AND id <> c.id))
+    AND ready = 2 AND (SELECT cancelled_at FROM __alkstore_batch WHERE id = __alkstore_job_2.id) IS NULL;
   DELETE FROM __alkstore_child WHERE id = NEW.id AND NEW.outcome IS NULL;
 END;
 --> statement-breakpoint
@@ -1248,16 +1253,16 @@ CREATE TABLE IF NOT EXISTS __alkstore_ended_batch (
 CREATE INDEX IF NOT EXISTS __alkstore_ended_batch_prune ON __alkstore_ended_batch (queue, prune_at);
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS __alkstore_batch_state(id, queue, state) AS
-SELECT b.id, b.queue, iif(b.cancelled_at IS NOT NULL, 'cancelling', coalesce(
-  (SELECT iif(j.attempts > j.released, 'started', 'waiting') FROM __alkstore_job_2 j WHERE j.id = b.id), 'dead'))
+SELECT id, queue, iif(cancelled_at IS NOT NULL, 'cancelling', coalesce(
+  (SELECT iif(attempts > released, 'started', 'waiting') FROM __alkstore_job_2 WHERE id = b.id), 'dead'))
 FROM __alkstore_batch b;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS __alkstore_batch_counts(id, queue, created_at, total, remaining, dead, cancelled) AS
 SELECT
-  b.id, b.queue, b.created_at, b.total,
+  id, queue, created_at, total,
   (SELECT count(*) FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = b.id AND outcome IS NULL),
-  (SELECT count(*) FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = b.id AND outcome = 'dead') + b.dead,
-  (SELECT count(*) FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = b.id AND outcome = 'cancelled') + b.cancelled
+  (SELECT count(*) FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = b.id AND outcome = 'dead') + dead,
+  (SELECT count(*) FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = b.id AND outcome = 'cancelled') + cancelled
 FROM __alkstore_batch b;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS __alkstore_end_batch(id, state) AS SELECT NULL, NULL WHERE 0;
@@ -1276,19 +1281,12 @@ BEGIN
   SELECT id, queue, NEW.state, total, remaining, dead, cancelled, created_at, now, now + history_s
   FROM (
     SELECT b.*, (SELECT now FROM __alkstore_clock) AS now, coalesce(
-      (SELECT s.history_s FROM __alkstore_queue_setting s WHERE s.queue = b.queue),
-      (SELECT s.history_s FROM __alkstore_queue_setting s WHERE s.queue = substr(b.queue, 1, instr(b.queue, '/tenant=') - 1))) AS history_s
-    FROM __alkstore_batch_counts b WHERE b.id = NEW.id)
+      (SELECT history_s FROM __alkstore_queue_setting WHERE queue = b.queue),
+      (SELECT history_s FROM __alkstore_queue_setting WHERE queue = substr(b.queue, 1, instr(b.queue, '/tenant=') - 1))) AS history_s
+    FROM __alkstore_batch_counts b WHERE id = NEW.id)
   WHERE history_s IS NOT NULL AND (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.id);
   INSERT INTO __alkstore_forget_child SELECT id FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id;
   DELETE FROM __alkstore_batch WHERE id = NEW.id;
-END;
---> statement-breakpoint
-CREATE VIEW IF NOT EXISTS __alkstore_forget_batch(id) AS SELECT NULL WHERE 0;
---> statement-breakpoint
-CREATE TRIGGER IF NOT EXISTS __alkstore_forget_batch_call INSTEAD OF INSERT ON __alkstore_forget_batch
-BEGIN
-  DELETE FROM __alkstore_ended_batch WHERE id = NEW.id;
 END;
 --> statement-breakpoint
 CREATE TABLE IF NOT EXISTS __alkstore_status (
@@ -1387,14 +1385,14 @@ BEGIN
   SELECT id, queue, NEW.state, attempts, created_at, run_at, claimed_at, now, now + history_s
   FROM (
     SELECT j.*, (SELECT now FROM __alkstore_clock) AS now, coalesce(
-      (SELECT s.history_s FROM __alkstore_queue_setting s WHERE s.queue = j.queue),
-      (SELECT s.history_s FROM __alkstore_queue_setting s WHERE s.queue = substr(j.queue, 1, instr(j.queue, '/tenant=') - 1))) AS history_s
-    FROM __alkstore_job_2 j WHERE j.id = NEW.id)
+      (SELECT history_s FROM __alkstore_queue_setting WHERE queue = j.queue),
+      (SELECT history_s FROM __alkstore_queue_setting WHERE queue = substr(j.queue, 1, instr(j.queue, '/tenant=') - 1))) AS history_s
+    FROM __alkstore_job_2 j WHERE id = NEW.id)
   WHERE history_s IS NOT NULL
   ON CONFLICT (id) DO UPDATE SET
     state = excluded.state, attempts = excluded.attempts, run_at = excluded.run_at,
     started_at = excluded.started_at, ended_at = excluded.ended_at, prune_at = excluded.prune_at,
-    parent_id = iif(result IS NULL AND result_error IS NULL, NULL, (SELECT c.parent_id FROM __alkstore_child c WHERE c.id = NEW.id));
+    parent_id = iif(result IS NULL AND result_error IS NULL, NULL, (SELECT parent_id FROM __alkstore_child WHERE id = NEW.id));
   INSERT INTO __alkstore_end_child(id, outcome) VALUES ((
     SELECT id FROM __alkstore_status WHERE id = NEW.id AND state IS NULL AND NEW.state = 'succeeded'
       AND result_attempt > 0 AND coalesce(result, result_error) IS NOT NULL), 'lost');
@@ -1420,7 +1418,7 @@ BEGIN
     s.notice_queue, json_object('queue', d.queue, 'job_id', d.id, 'last_error', d.last_error, 'died_at', d.died_at),
     20, d.dead_letter_retention_s
   FROM __alkstore_dead_job d CROSS JOIN __alkstore_queue_setting s ON s.queue = coalesce(
-    (SELECT o.queue FROM __alkstore_queue_setting o WHERE o.queue = d.queue AND o.notice_queue IS NOT NULL),
+    (SELECT queue FROM __alkstore_queue_setting WHERE queue = d.queue AND notice_queue IS NOT NULL),
     substr(d.queue, 1, instr(d.queue, '/tenant=') - 1))
   WHERE d.id = NEW.id AND s.notice_queue IS NOT NULL AND NOT (
     SELECT iif(
@@ -1428,7 +1426,7 @@ BEGIN
       body = json(body) AND json_remove(body, '$.queue', '$.job_id', '$.last_error', '$.died_at') = '{}'
         AND json_type(body, '$.job_id') IS 'integer' AND json_type(body, '$.died_at') IS 'integer',
       0)
-    FROM (SELECT coalesce(d.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = d.id)) AS body));
+    FROM (SELECT coalesce(d.payload, (SELECT payload FROM __alkstore_payload WHERE id = d.id)) AS body));
   INSERT INTO __alkstore_notice(id) SELECT last_insert_rowid() WHERE changes() > 0;
   INSERT INTO __alkstore_key(id) SELECT last_insert_rowid() WHERE changes() > 0;
   INSERT INTO __alkstore_job_2 (
@@ -1454,12 +1452,11 @@ BEGIN
     dead_letter_retention_s, created_at, run_at, expires_at, worker_id, claimed_at, claim_expires_at,
     retry_error, last_error, died_at, prune_at)
   SELECT
-    j.id, j.queue, j.payload, j.priority, j.attempts, j.released, j.max_attempts, j.visibility_timeout_s,
-    j.backoff_base_s, j.dead_letter_retention_s, j.created_at, j.run_at, j.expires_at, j.worker_id, j.claimed_at,
-    j.claim_expires_at, coalesce(NEW.error, j.retry_error), NEW.last_error, NEW.died_at,
-    NEW.died_at + j.dead_letter_retention_s
-  FROM __alkstore_job_2 j
-  WHERE j.id = NEW.id;
+    id, queue, payload, priority, attempts, released, max_attempts, visibility_timeout_s,
+    backoff_base_s, dead_letter_retention_s, created_at, run_at, expires_at, worker_id, claimed_at,
+    claim_expires_at, coalesce(NEW.error, retry_error), NEW.last_error, NEW.died_at, NEW.died_at + dead_letter_retention_s
+  FROM __alkstore_job_2
+  WHERE id = NEW.id;
   INSERT INTO __alkstore_end_child(id, outcome) VALUES (NEW.id, 'dead');
   UPDATE __alkstore_key SET queue = NULL WHERE id = NEW.id;
   DELETE FROM __alkstore_job_2 WHERE id = NEW.id;
@@ -1500,7 +1497,7 @@ CREATE TABLE IF NOT EXISTS __alkstore_inherited_limit (queue TEXT PRIMARY KEY) W
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS __alkstore_current_limits AS
 SELECT queue, concurrency, rate, per_s, next_tick, held, reopens_at FROM __alkstore_queue_limit l
-WHERE NOT EXISTS (SELECT 1 FROM __alkstore_inherited_limit i WHERE i.queue = l.queue) OR EXISTS (
+WHERE NOT EXISTS (SELECT 1 FROM __alkstore_inherited_limit WHERE queue = l.queue) OR EXISTS (
   SELECT 1 FROM __alkstore_queue_limit prefix
   WHERE prefix.queue = substr(l.queue, 1, instr(l.queue, '/tenant=') + 7)
     AND (prefix.concurrency, prefix.rate, prefix.per_s) IS (l.concurrency, l.rate, l.per_s));
@@ -1670,13 +1667,13 @@ BEGIN
     coalesce(NEW.backoff_base_s, 5), NEW.dead_letter_retention_s,
     t.now, t.due, t.now + NEW.expires_s,
     iif(NEW.serial_key IS NOT NULL AND EXISTS (
-      SELECT 1 FROM __alkstore_key k WHERE k.queue = t.queue AND k.serial_key = NEW.serial_key), 2, t.due <= t.now),
+      SELECT 1 FROM __alkstore_key WHERE queue = t.queue AND serial_key = NEW.serial_key), 2, t.due <= t.now),
     iif(t.due > t.now, t.due, 0)
   FROM (
     SELECT
-      coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue) AS queue, c.now,
-      coalesce(iif(NEW.delay_s + 0 > 0, (SELECT start FROM __alkstore_delay_start), c.now) + NEW.delay_s, CAST(NEW.run_at AS INTEGER), c.now) AS due
-    FROM __alkstore_clock c) t;
+      coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue) AS queue, now,
+      coalesce(iif(NEW.delay_s + 0 > 0, (SELECT start FROM __alkstore_delay_start), now) + NEW.delay_s, CAST(NEW.run_at AS INTEGER), now) AS due
+    FROM __alkstore_clock) t;
   INSERT INTO __alkstore_add_keys(id, unique_key, serial_key) VALUES (NEW.job_id, NEW.unique_key, NEW.serial_key);
 END;
 --> statement-breakpoint
@@ -1743,11 +1740,11 @@ SELECT
   j.id AS job_id, j.queue, j.payload,
   j.attempts AS attempt, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at, j.run_at, j.expires_at,
   j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts AS alone,
-  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key, j.attempts - j.released AS counted_attempt,
+  (SELECT serial_key FROM __alkstore_key WHERE id = j.id) AS serial_key, j.attempts - j.released AS counted_attempt,
   iif(instr(j.queue, '/tenant=') AND EXISTS (
-      SELECT 1 FROM __alkstore_queue_limit l WHERE l.queue = substr(j.queue, 1, instr(j.queue, '/tenant=') - 1)
+      SELECT 1 FROM __alkstore_queue_limit WHERE queue = substr(j.queue, 1, instr(j.queue, '/tenant=') - 1)
         AND substr(j.queue, instr(j.queue, '/tenant=') + 8) <> '__alkstore_notices'),
-    1, EXISTS (SELECT 1 FROM __alkstore_queue_limit l WHERE l.queue = j.queue)) AS limited
+    1, EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = j.queue)) AS limited
 FROM __alkstore_claimed c CROSS JOIN __alkstore_job_2 j ON j.id = c.job_id
 ORDER BY c.position;
 --> statement-breakpoint
@@ -1772,10 +1769,8 @@ BEGIN
   INSERT INTO __alkstore_check_option(name, value) VALUES ('n', NEW.n);
   -- Without a WHERE clause, SQLite would write a page even if the table is empty, which wakes idle workers.
   DELETE FROM __alkstore_claimed WHERE position > 0;
-  INSERT INTO __alkstore_claim(queue, worker_id, n, now)
-  VALUES (
-    coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue), NEW.worker_id, coalesce(CAST(NEW.n AS INTEGER), 1),
-    (SELECT now FROM __alkstore_clock));
+  INSERT INTO __alkstore_offer(queue, worker_id, n, idle)
+  VALUES (coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue), NEW.worker_id, coalesce(CAST(NEW.n AS INTEGER), 1), 1);
 END;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS __alkstore_take(id, worker_id, now) AS SELECT NULL, NULL, NULL WHERE 0;
@@ -1811,37 +1806,6 @@ BEGIN
   WHERE id = NEW.id;
 END;
 --> statement-breakpoint
-CREATE VIEW IF NOT EXISTS __alkstore_claim(queue, worker_id, n, now, admitted) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
---> statement-breakpoint
-CREATE TRIGGER IF NOT EXISTS __alkstore_claim_call INSTEAD OF INSERT ON __alkstore_claim
-WHEN NEW.n > 0 AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue)
-  AND (NEW.admitted OR NOT instr(NEW.queue, '/tenant=') AND NOT EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
-BEGIN
-  INSERT INTO __alkstore_promote VALUES (NEW.queue, NEW.now);
-
-  INSERT INTO __alkstore_take(id, worker_id, now)
-  SELECT id, NEW.worker_id, NEW.now
-  FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready
-  WHERE queue = NEW.queue AND ready = 1 AND due_at <= NEW.now AND (expires_at IS NULL OR expires_at >= NEW.now)
-  ORDER BY priority DESC, run_at, id
-  LIMIT iif(
-    NEW.n > 1 AND EXISTS (
-      SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_alone
-      WHERE queue = NEW.queue AND ready = 1 AND (lapsed = 1 OR claim_expires_at IS NOT NULL)
-        AND attempts - released = max_attempts - 1 AND due_at <= NEW.now),
-    (SELECT coalesce(min(max(position - 1, 1)), NEW.n)
-     FROM (
-       SELECT
-         row_number() OVER (ORDER BY priority DESC, run_at, id) AS position,
-         (lapsed = 1 OR claim_expires_at IS NOT NULL) AND attempts - released = max_attempts - 1 AS alone
-       FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready
-       WHERE queue = NEW.queue AND ready = 1 AND due_at <= NEW.now AND (expires_at IS NULL OR expires_at >= NEW.now)
-       ORDER BY priority DESC, run_at, id
-       LIMIT NEW.n)
-     WHERE alone),
-    NEW.n);
-END;
---> statement-breakpoint
 CREATE VIEW IF NOT EXISTS __alkstore_inherit_limit(queue, n) AS SELECT NULL, NULL WHERE 0;
 --> statement-breakpoint
 CREATE TRIGGER IF NOT EXISTS __alkstore_inherit_limit_call INSTEAD OF INSERT ON __alkstore_inherit_limit
@@ -1863,41 +1827,12 @@ SELECT l.queue, iif(l.rate IS NULL, l.concurrency / 2, 2147483647), min(
   coalesce(((c.now + 1) * l.rate - max(l.next_tick, c.now * l.rate) + l.per_s - 1) / l.per_s, 2147483647))
 FROM __alkstore_queue_limit l, (SELECT (SELECT now FROM __alkstore_clock) AS now) c;
 --> statement-breakpoint
-CREATE VIEW IF NOT EXISTS __alkstore_admit(queue, worker_id, n, now) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
---> statement-breakpoint
-CREATE TRIGGER IF NOT EXISTS __alkstore_admit_call INSTEAD OF INSERT ON __alkstore_admit
-WHEN NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1))
-BEGIN
-  INSERT INTO __alkstore_inherit_limit VALUES (NEW.queue, NEW.n);
-  INSERT INTO __alkstore_claim(queue, worker_id, n, now, admitted)
-  VALUES (
-    NEW.queue, NEW.worker_id,
-    CASE
-      WHEN instr(NEW.queue, '/tenant=') AND NOT EXISTS (SELECT 1 FROM __alkstore_current_limits WHERE queue = NEW.queue) AND EXISTS (
-        SELECT 1 FROM __alkstore_queue_limit WHERE queue IN (NEW.queue, substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') + 7)))
-        AND substr(NEW.queue, instr(NEW.queue, '/tenant=') + 8) <> '__alkstore_notices'
-      THEN 0
-      ELSE coalesce((SELECT min(NEW.n, jobs) FROM __alkstore_allowance WHERE queue = NEW.queue), NEW.n)
-    END,
-    NEW.now, 1);
-  INSERT INTO __alkstore_record_admitted VALUES (NEW.queue, NEW.now);
-END;
---> statement-breakpoint
-CREATE VIEW IF NOT EXISTS __alkstore_admit_shared(queue, worker_id, n, now) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
---> statement-breakpoint
-CREATE TRIGGER IF NOT EXISTS __alkstore_admit_shared_call INSTEAD OF INSERT ON __alkstore_admit_shared
-BEGIN
-  INSERT INTO __alkstore_admit(queue, worker_id, now, n)
-  VALUES (NEW.queue, NEW.worker_id, NEW.now, coalesce((
-    SELECT min(NEW.n, jobs) FROM __alkstore_allowance
-    WHERE queue = iif(substr(NEW.queue, instr(NEW.queue, '/tenant=')) = '/tenant=__alkstore_notices', NULL,
-      substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1))), NEW.n));
-END;
---> statement-breakpoint
 CREATE VIEW IF NOT EXISTS __alkstore_record_admitted(queue, now) AS SELECT NULL, NULL WHERE 0;
 --> statement-breakpoint
 CREATE TRIGGER IF NOT EXISTS __alkstore_record_admitted_call INSTEAD OF INSERT ON __alkstore_record_admitted
-WHEN EXISTS (SELECT 1 FROM __alkstore_claimed) AND EXISTS (SELECT 1 FROM __alkstore_queue_limit)
+WHEN EXISTS (SELECT 1 FROM __alkstore_claimed) AND (
+  EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue)
+  OR EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1)))
 BEGIN
   INSERT INTO __alkstore_charge_limit(now, queue) VALUES (NEW.now, NEW.queue);
   INSERT INTO __alkstore_charge_limit(now, queue)
@@ -1920,12 +1855,6 @@ BEGIN
         UNION
         SELECT job_id FROM __alkstore_claimed)))
   WHERE queue = NEW.queue;
-END;
---> statement-breakpoint
-CREATE TRIGGER IF NOT EXISTS __alkstore_claim_limited INSTEAD OF INSERT ON __alkstore_claim
-WHEN NEW.admitted IS NULL AND (instr(NEW.queue, '/tenant=') OR EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
-BEGIN
-  INSERT INTO __alkstore_admit_shared(queue, worker_id, n, now) VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.now);
 END;
 --> statement-breakpoint
 CREATE TABLE IF NOT EXISTS __alkstore_receipt (
@@ -2006,7 +1935,7 @@ BEGIN
   INSERT INTO __alkstore_check_option VALUES ('capacity', NEW.capacity, 0, 2147483647);
   INSERT INTO __alkstore_check_option VALUES ('idle', NEW.idle, 0, 1);
   DELETE FROM __alkstore_claimed WHERE position > 0;
-  INSERT INTO __alkstore_offer(queue, worker_id, n, capacity, idle, keys_may_wait, instance, request)
+  INSERT INTO __alkstore_offer_once(queue, worker_id, n, capacity, idle, keys_may_wait, instance, request)
   VALUES (
     coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue), NEW.worker_id, coalesce(CAST(NEW.n AS INTEGER), 1),
     CAST(coalesce(NEW.capacity, NEW.n, 1) AS INTEGER), coalesce(CAST(NEW.idle AS INTEGER), 1), 0, NEW.instance, NEW.request);
@@ -2028,12 +1957,11 @@ BEGIN
   INSERT INTO __alkstore_claim_stop(reason) SELECT NEW.reason WHERE NEW.reason IS NOT NULL;
 END;
 --> statement-breakpoint
-CREATE VIEW IF NOT EXISTS __alkstore_offer(queue, worker_id, n, capacity, idle, keys_may_wait, instance, request) AS
-SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+CREATE VIEW IF NOT EXISTS __alkstore_offer(queue, worker_id, n, capacity, idle, keys_may_wait) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 --> statement-breakpoint
 CREATE TRIGGER IF NOT EXISTS __alkstore_offer_call INSTEAD OF INSERT ON __alkstore_offer
-WHEN coalesce(NEW.instance, NEW.request) IS NULL
-  AND NOT instr(NEW.queue, '/tenant=') AND NOT EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue)
+WHEN NOT instr(NEW.queue, '/tenant=') AND NOT EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue)
 BEGIN
   INSERT INTO __alkstore_claim_fitting(queue, worker_id, n, capacity, idle, keys_may_wait, now)
   VALUES (
@@ -2042,21 +1970,13 @@ BEGIN
 END;
 --> statement-breakpoint
 CREATE TRIGGER IF NOT EXISTS __alkstore_offer_limited INSTEAD OF INSERT ON __alkstore_offer
-WHEN coalesce(NEW.instance, NEW.request) IS NULL
-  AND (instr(NEW.queue, '/tenant=') OR EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
+WHEN instr(NEW.queue, '/tenant=') OR EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue)
 BEGIN
   INSERT INTO __alkstore_offer_allowed(queue, worker_id, n, capacity, idle, keys_may_wait, shared)
   VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.keys_may_wait, (
     SELECT max(0, min(NEW.n, jobs, iif(NEW.n > NEW.capacity, max(NEW.capacity, jobs - reserved), NEW.n))) FROM __alkstore_allowance
     WHERE queue = iif(substr(NEW.queue, instr(NEW.queue, '/tenant=')) = '/tenant=__alkstore_notices', NULL,
       substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1))));
-END;
---> statement-breakpoint
-CREATE TRIGGER IF NOT EXISTS __alkstore_offer_named INSTEAD OF INSERT ON __alkstore_offer
-WHEN coalesce(NEW.instance, NEW.request) IS NOT NULL
-BEGIN
-  INSERT INTO __alkstore_offer_once(queue, worker_id, n, capacity, idle, keys_may_wait, instance, request)
-  VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.keys_may_wait, NEW.instance, NEW.request);
 END;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS __alkstore_offer_allowed(queue, worker_id, n, capacity, idle, keys_may_wait, shared) AS
@@ -2073,7 +1993,7 @@ BEGIN
       WHEN NOT instr(NEW.queue, '/tenant=') THEN NEW.n
       WHEN EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1)) THEN 0
       WHEN NEW.shared = 0 THEN NEW.n
-      WHEN NOT EXISTS (SELECT 1 FROM __alkstore_current_limits WHERE queue = NEW.queue) AND EXISTS (  -- as in __alkstore_admit
+      WHEN NOT EXISTS (SELECT 1 FROM __alkstore_current_limits WHERE queue = NEW.queue) AND EXISTS (
         SELECT 1 FROM __alkstore_queue_limit WHERE queue IN (NEW.queue, substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') + 7)))
         AND substr(NEW.queue, instr(NEW.queue, '/tenant=') + 8) <> '__alkstore_notices'
       THEN 0
@@ -2087,12 +2007,21 @@ BEGIN
       (SELECT rate FROM __alkstore_queue_limit WHERE queue = NEW.queue),
       (SELECT rate FROM __alkstore_queue_limit WHERE NEW.shared AND queue = substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1))),
     NEW.capacity, NEW.idle, NEW.keys_may_wait, (SELECT now FROM __alkstore_clock));
+  INSERT INTO __alkstore_record_admitted VALUES (NEW.queue, (SELECT now FROM __alkstore_clock));
 END;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS __alkstore_offer_once(queue, worker_id, n, capacity, idle, keys_may_wait, instance, request, takes_turns) AS
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 --> statement-breakpoint
+CREATE TRIGGER IF NOT EXISTS __alkstore_offer_unnamed INSTEAD OF INSERT ON __alkstore_offer_once
+WHEN coalesce(NEW.instance, NEW.request, NEW.takes_turns) IS NULL
+BEGIN
+  INSERT INTO __alkstore_offer(queue, worker_id, n, capacity, idle, keys_may_wait)
+  VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.keys_may_wait);
+END;
+--> statement-breakpoint
 CREATE TRIGGER IF NOT EXISTS __alkstore_offer_once_call INSTEAD OF INSERT ON __alkstore_offer_once
+WHEN coalesce(NEW.instance, NEW.request, NEW.takes_turns) IS NOT NULL
 BEGIN
   INSERT INTO __alkstore_check_request SELECT NEW.instance, NEW.request WHERE coalesce(NEW.instance, NEW.request) IS NOT NULL;
   INSERT INTO __alkstore_set_claim_stop
@@ -2120,7 +2049,7 @@ CREATE VIEW IF NOT EXISTS __alkstore_claimable(id, queue, priority, run_at, due_
 SELECT
   id, queue, priority, run_at, due_at, expires_at,
   (lapsed = 1 OR claim_expires_at IS NOT NULL) AND attempts - released = max_attempts - 1,
-  attempts - released = max_attempts - 1, (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) IS NOT NULL
+  attempts - released = max_attempts - 1, (SELECT serial_key FROM __alkstore_key WHERE id = j.id) IS NOT NULL
 FROM __alkstore_job_2 j INDEXED BY __alkstore_job_2_ready
 WHERE ready = 1;
 --> statement-breakpoint
@@ -2141,15 +2070,15 @@ BEGIN
         SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_alone
         WHERE queue = NEW.queue AND ready = 1 AND (lapsed = 1 OR claim_expires_at IS NOT NULL)
           AND attempts - released = max_attempts - 1 AND due_at <= NEW.now)
-      OR coalesce(NEW.allowed, NEW.n) > NEW.capacity AND EXISTS (
+      OR iif(coalesce(NEW.allowed, NEW.n) > NEW.capacity, EXISTS (  -- iif keeps a NULL capacity out of the LIMIT
         SELECT 1 FROM (
           SELECT CASE WHEN has_last_attempt THEN 1 WHEN NOT NEW.keys_may_wait THEN is_serial END AS must_start FROM __alkstore_claimable
           WHERE queue = NEW.queue AND due_at <= NEW.now AND (expires_at IS NULL OR expires_at >= NEW.now)
           ORDER BY priority DESC, run_at, id
           LIMIT NEW.n - NEW.capacity OFFSET NEW.capacity)
-        WHERE must_start)
+        WHERE must_start), 0)
     THEN (
-      SELECT coalesce(min(iif(alone AND position = 1 AND NEW.idle AND NEW.capacity > 0, 1, position - 1)), NEW.allowed, NEW.n)
+      SELECT coalesce(min(iif(alone AND position = 1 AND NEW.idle AND NEW.capacity IS NOT 0, 1, position - 1)), NEW.allowed, NEW.n)
       FROM (
         SELECT row_number() OVER (ORDER BY priority DESC, run_at, id) AS position, alone,
           has_last_attempt OR is_serial AND NOT NEW.keys_may_wait AS must_start
@@ -2160,6 +2089,9 @@ BEGIN
       WHERE alone OR must_start AND position > NEW.capacity)
     ELSE coalesce(NEW.allowed, NEW.n)
   END;
+
+  -- alkstore_claim does not change alkstore_claim_stop.
+  SELECT RAISE(IGNORE) WHERE NEW.capacity IS NULL;
 
   -- If the claim took fewer jobs than it could have, the next claimable job is the one that did not fit. A claim that gets jobs
   -- before it reaches the reserved slots reports the limit, so that alkstore_claim_next continues with other tenants.
@@ -2179,8 +2111,6 @@ BEGIN
         LIMIT 1)
     END
     FROM (SELECT count(*) AS taken FROM __alkstore_claimed)));
-  SELECT RAISE(IGNORE) WHERE NEW.allowed IS NULL;
-  INSERT INTO __alkstore_record_admitted VALUES (NEW.queue, NEW.now);
 END;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS alkstore_claim_with_key_prefetch(queue, worker_id, n, capacity, idle, instance, request, outbox) AS
@@ -2194,7 +2124,7 @@ BEGIN
   INSERT INTO __alkstore_check_option VALUES ('capacity', NEW.capacity, 0, 2147483647);
   INSERT INTO __alkstore_check_option VALUES ('idle', NEW.idle, 0, 1);
   DELETE FROM __alkstore_claimed WHERE position > 0;
-  INSERT INTO __alkstore_offer(queue, worker_id, n, capacity, idle, keys_may_wait, instance, request)
+  INSERT INTO __alkstore_offer_once(queue, worker_id, n, capacity, idle, keys_may_wait, instance, request)
   VALUES (
     coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue), NEW.worker_id, coalesce(CAST(NEW.n AS INTEGER), 1),
     CAST(coalesce(NEW.capacity, NEW.n, 1) AS INTEGER), coalesce(CAST(NEW.idle AS INTEGER), 1), 1, NEW.instance, NEW.request);
@@ -2251,16 +2181,7 @@ BEGIN
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
 
-  -- Dead-letter the job if it has no attempts left. The error is converted to text as in fail.sql.
-  INSERT INTO __alkstore_bury(id, last_error, died_at, error)
-  VALUES (
-    (SELECT id FROM __alkstore_job_2 WHERE id = NEW.job_id AND attempts - released >= max_attempts),
-    coalesce(
-      substr(CAST(iif(NEW.error = +CAST(NEW.error AS INTEGER), CAST(NEW.error AS INTEGER), NEW.error) AS TEXT), 1, 65536),
-      'max attempts exceeded'),
-    (SELECT now FROM __alkstore_clock),
-    substr(CAST(iif(NEW.error = +CAST(NEW.error AS INTEGER), CAST(NEW.error AS INTEGER), NEW.error) AS TEXT), 1, 65536));
-
+  -- The error is converted to text as in fail.sql.
   INSERT INTO __alkstore_postpone(id, delay_s, error, now)
   VALUES (
     NEW.job_id,
@@ -2277,6 +2198,10 @@ CREATE VIEW IF NOT EXISTS __alkstore_postpone(id, delay_s, error, now) AS SELECT
 --> statement-breakpoint
 CREATE TRIGGER IF NOT EXISTS __alkstore_postpone_call INSTEAD OF INSERT ON __alkstore_postpone
 BEGIN
+  INSERT INTO __alkstore_bury(id, last_error, died_at, error)
+  VALUES (
+    (SELECT id FROM __alkstore_job_2 WHERE id = NEW.id AND attempts - released >= max_attempts),
+    coalesce(NEW.error, 'max attempts exceeded'), NEW.now, NEW.error);
   INSERT INTO __alkstore_record_attempt(id, outcome, error) VALUES (NEW.id, 'retried', NEW.error);
   UPDATE __alkstore_job_2 SET
     worker_id = NULL,
@@ -2481,7 +2406,7 @@ END;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS __alkstore_jobs_by_stand_in AS
 SELECT
-  queue, -id AS job_id, (SELECT serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key, worker_id, run_at AS removed_at,
+  queue, -id AS job_id, (SELECT serial_key FROM __alkstore_key WHERE id = j.id) AS serial_key, worker_id, run_at AS removed_at,
   claim_expires_at
 FROM __alkstore_job_2 j WHERE id < 0;
 --> statement-breakpoint
@@ -2549,7 +2474,7 @@ BEGIN
 END;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS __alkstore_cancellable(id) AS
-SELECT b.id FROM __alkstore_batch b
+SELECT id FROM __alkstore_batch b
 WHERE EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = b.id)
   OR EXISTS (SELECT 1 FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = b.id AND outcome IS NULL)
   OR EXISTS (SELECT 1 FROM __alkstore_batch INDEXED BY __alkstore_batch_nested WHERE parent_id = b.id);
@@ -2605,12 +2530,12 @@ BEGIN
     END,
     NEW.root_id, w.at_id, w.next_id
   FROM (
-    SELECT r.pass, r.at_id, iif(r.pass = 3, (SELECT max(id) FROM __alkstore_child WHERE id > r.id AND id < r.after_id), coalesce(
+    SELECT pass, at_id, iif(pass = 3, (SELECT max(id) FROM __alkstore_child WHERE id > r.id AND id < r.after_id), coalesce(
       (SELECT id FROM __alkstore_batch INDEXED BY __alkstore_batch_nested WHERE parent_id = r.at_id AND id > r.after_id ORDER BY id LIMIT 1),
-      iif(r.pass = 1, NULL, (
+      iif(pass = 1, NULL, (
         SELECT id FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = r.at_id AND outcome IS NULL ORDER BY id DESC LIMIT 1))
     )) AS next_id
-    FROM __alkstore_batch r WHERE r.id = NEW.root_id LIMIT 1 OFFSET 0) w;
+    FROM __alkstore_batch r WHERE id = NEW.root_id LIMIT 1 OFFSET 0) w;
 END;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS __alkstore_batch_move(action, root_id, at_id, next_id) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
@@ -2653,37 +2578,12 @@ CREATE TRIGGER IF NOT EXISTS __alkstore_batch_move_leave INSTEAD OF INSERT ON __
 WHEN NEW.action IN ('leave', 'unmark', 'finish')
 BEGIN
   UPDATE __alkstore_batch SET pass = 2, after_id = 0 WHERE id = NEW.root_id AND NEW.at_id = NEW.root_id;
-  UPDATE __alkstore_batch SET at_id = (SELECT b.parent_id FROM __alkstore_batch b WHERE b.id = NEW.at_id), after_id = NEW.at_id
+  UPDATE __alkstore_batch SET at_id = (SELECT parent_id FROM __alkstore_batch WHERE id = NEW.at_id), after_id = NEW.at_id
   WHERE id = NEW.root_id AND NEW.at_id <> NEW.root_id;
   UPDATE __alkstore_batch SET cancelled_at = NULL WHERE id = NEW.at_id AND NEW.action = 'unmark';
   SELECT RAISE(IGNORE) WHERE NEW.action <> 'finish';
   INSERT INTO __alkstore_cancel VALUES (NEW.at_id);
   UPDATE __alkstore_cancelled SET cancelled = cancelled + 1 WHERE id = 1;
-END;
---> statement-breakpoint
-CREATE VIEW IF NOT EXISTS __alkstore_awaited(id, until) AS
-SELECT id, now + min(now - ended_at, 86400) FROM __alkstore_status s, __alkstore_clock
-WHERE (SELECT 1 FROM __alkstore_batch WHERE id = s.parent_id)
-  AND (SELECT prune_at < now FROM __alkstore_dead_job WHERE id = s.parent_id) IS NOT 1;
---> statement-breakpoint
-CREATE VIEW IF NOT EXISTS __alkstore_forget_attempt(id, until) AS SELECT NULL, NULL WHERE 0;
---> statement-breakpoint
-CREATE TRIGGER IF NOT EXISTS __alkstore_forget_attempt_call INSTEAD OF INSERT ON __alkstore_forget_attempt
-BEGIN
-  UPDATE __alkstore_attempt SET prune_at = NEW.until WHERE rowid = NEW.id AND NEW.until;
-  DELETE FROM __alkstore_attempt WHERE rowid = NEW.id AND NEW.until IS NULL;
-END;
---> statement-breakpoint
-CREATE VIEW IF NOT EXISTS __alkstore_forget_status(id, until) AS SELECT NULL, NULL WHERE 0;
---> statement-breakpoint
-CREATE TRIGGER IF NOT EXISTS __alkstore_forget_status_call INSTEAD OF INSERT ON __alkstore_forget_status
-BEGIN
-  UPDATE __alkstore_status SET prune_at = NEW.until WHERE id = NEW.id AND NEW.until;
-  SELECT RAISE(IGNORE) WHERE NEW.until;
-  INSERT INTO __alkstore_child(id, parent_id, queue, outcome)
-  SELECT id, parent_id, queue, 'lost' FROM __alkstore_status s
-  WHERE id = NEW.id AND (SELECT 1 FROM __alkstore_batch WHERE id = s.parent_id);
-  DELETE FROM __alkstore_status WHERE id = NEW.id;
 END;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS alkstore_reschedule(queue, job_id, delay_s, run_at, priority) AS
@@ -2775,9 +2675,9 @@ BEGIN
     WHERE j.id = (SELECT max(id) FROM __alkstore_key WHERE queue = NEW.queue AND unique_key = NEW.unique_key)
       AND j.attempts = 0 AND (j.expires_at IS NULL OR j.expires_at >= c.now) AND j.created_at + CAST(NEW.max_delay_s AS INTEGER) < c.now
       AND (j.expires_at IS NOT NULL OR (
-        SELECT 1 FROM __alkstore_key o INDEXED BY __alkstore_key_serial
-        WHERE o.queue = NEW.queue AND o.id < j.id
-          AND o.serial_key = (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id AND k.serial_key GLOB 'debounce=*')
+        SELECT 1 FROM __alkstore_key INDEXED BY __alkstore_key_serial
+        WHERE queue = NEW.queue AND id < j.id
+          AND serial_key = (SELECT serial_key FROM __alkstore_key WHERE id = j.id AND serial_key GLOB 'debounce=*')
         LIMIT 1 OFFSET 1) IS NULL));
   INSERT INTO __alkstore_check_owner(owner, payload)
   SELECT iif(count(*) = 0, RAISE(IGNORE), task), NEW.payload
@@ -2914,6 +2814,40 @@ BEGIN
   FROM __alkstore_clock;
 END;
 --> statement-breakpoint
+CREATE VIEW IF NOT EXISTS __alkstore_prunable(kind, id, queue, prune_at, until) AS
+SELECT 'dead', id, queue, prune_at, NULL FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune WHERE prune_at IS NOT NULL
+UNION ALL
+SELECT 'attempt', rowid, queue, prune_at, +(SELECT until FROM __alkstore_awaited WHERE id = job_id AND outcome = 'done')
+FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
+UNION ALL
+SELECT 'batch', id, queue, prune_at, NULL FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune
+UNION ALL
+SELECT 'status', id, queue, prune_at, +(SELECT until FROM __alkstore_awaited WHERE id = s.id)
+FROM __alkstore_status s INDEXED BY __alkstore_status_prune WHERE prune_at IS NOT NULL;
+--> statement-breakpoint
+CREATE VIEW IF NOT EXISTS __alkstore_prune(kind, id, until, prune_at) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+--> statement-breakpoint
+CREATE TRIGGER IF NOT EXISTS __alkstore_prune_dead INSTEAD OF INSERT ON __alkstore_prune WHEN NEW.kind = 'dead'
+BEGIN
+  INSERT INTO __alkstore_discard VALUES (NEW.id);
+END;
+--> statement-breakpoint
+CREATE TRIGGER IF NOT EXISTS __alkstore_prune_batch INSTEAD OF INSERT ON __alkstore_prune WHEN NEW.kind = 'batch'
+BEGIN
+  DELETE FROM __alkstore_ended_batch WHERE id = NEW.id;
+END;
+--> statement-breakpoint
+CREATE VIEW IF NOT EXISTS __alkstore_prune_oldest(kind, n, queue, now) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+--> statement-breakpoint
+CREATE TRIGGER IF NOT EXISTS __alkstore_prune_oldest_call INSTEAD OF INSERT ON __alkstore_prune_oldest
+BEGIN
+  INSERT INTO __alkstore_prune(kind, id, until, prune_at)
+  SELECT kind, id, until, prune_at FROM __alkstore_prunable
+  WHERE kind = NEW.kind AND queue = NEW.queue AND prune_at < NEW.now
+  ORDER BY prune_at
+  LIMIT NEW.n;
+END;
+--> statement-breakpoint
 CREATE VIEW IF NOT EXISTS __alkstore_sweep_expired(queue, mark, n, now) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 --> statement-breakpoint
 CREATE TRIGGER IF NOT EXISTS __alkstore_sweep_expired_call INSTEAD OF INSERT ON __alkstore_sweep_expired
@@ -2930,14 +2864,7 @@ BEGIN
           SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
           WHERE queue = w.upcoming AND ready IN (-1, 0, 1, 2) AND expires_at < NEW.now LIMIT NEW.n))),
         min(NEW.n, w.pruned + (SELECT count(*) FROM (
-          SELECT 1 FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune WHERE queue = w.upcoming AND prune_at < NEW.now
-          UNION ALL
-          SELECT 1 FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune WHERE queue = w.upcoming AND prune_at < NEW.now
-          UNION ALL
-          SELECT 1 FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune WHERE queue = w.upcoming AND prune_at < NEW.now
-          UNION ALL
-          SELECT 1 FROM __alkstore_status INDEXED BY __alkstore_status_prune WHERE queue = w.upcoming AND prune_at < NEW.now
-          LIMIT NEW.n))),
+          SELECT 1 FROM __alkstore_prunable WHERE queue = w.upcoming AND prune_at < NEW.now LIMIT NEW.n))),
         CASE
           WHEN w.name IS NULL THEN iif(instr(NEW.queue, '/tenant='), NULL, NEW.mark)
           ELSE nullif(coalesce(nullif(min(
@@ -2945,14 +2872,7 @@ BEGIN
             coalesce((
               SELECT min(queue) FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
               WHERE expires_at IS NOT NULL AND queue > w.upcoming), x''),
-            coalesce((
-              SELECT min(queue) FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune
-              WHERE prune_at IS NOT NULL AND queue > w.upcoming), x''),
-            coalesce((
-              SELECT min(queue) FROM __alkstore_status INDEXED BY __alkstore_status_prune
-              WHERE prune_at IS NOT NULL AND queue > w.upcoming), x''),
-            coalesce((SELECT min(queue) FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune WHERE queue > w.upcoming), x''),
-            coalesce((SELECT min(queue) FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune WHERE queue > w.upcoming), x'')
+            coalesce((SELECT queue FROM __alkstore_prunable WHERE queue > w.upcoming ORDER BY queue LIMIT 1), x'')
           ), NEW.queue || '/tenant>'), NEW.queue || '/tenant='), NEW.mark)
         END
       FROM walk w WHERE w.upcoming IS NOT NULL AND max(w.expired, w.pruned) < NEW.n)
@@ -2970,45 +2890,10 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 CREATE TRIGGER IF NOT EXISTS __alkstore_sweep_step_call INSTEAD OF INSERT ON __alkstore_sweep_step
 WHEN NEW.expired + NEW.pruned > 0
 BEGIN
-  INSERT INTO __alkstore_forget_status
-  SELECT id, (SELECT until FROM __alkstore_awaited WHERE id = r.id)
-  FROM __alkstore_status r INDEXED BY __alkstore_status_prune
-  WHERE queue = NEW.queue AND prune_at < NEW.now
-  ORDER BY prune_at
-  LIMIT NEW.pruned - (
-    SELECT count(*) FROM (
-      SELECT 1 FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune WHERE queue = NEW.queue AND prune_at < NEW.now
-      UNION ALL
-      SELECT 1 FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune WHERE queue = NEW.queue AND prune_at < NEW.now
-      UNION ALL
-      SELECT 1 FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune WHERE queue = NEW.queue AND prune_at < NEW.now
-      LIMIT NEW.pruned));
-
-  INSERT INTO __alkstore_forget_batch
-  SELECT id
-  FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune
-  WHERE queue = NEW.queue AND prune_at < NEW.now
-  ORDER BY prune_at
-  LIMIT NEW.pruned - (
-    SELECT count(*) FROM (
-      SELECT 1 FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune WHERE queue = NEW.queue AND prune_at < NEW.now
-      UNION ALL
-      SELECT 1 FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune WHERE queue = NEW.queue AND prune_at < NEW.now LIMIT NEW.pruned));
-
-  INSERT INTO __alkstore_forget_attempt
-  SELECT rowid, (SELECT until FROM __alkstore_awaited WHERE id = job_id AND outcome = 'done')
-  FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
-  WHERE queue = NEW.queue AND prune_at < NEW.now
-  ORDER BY prune_at
-  LIMIT NEW.pruned - (
-    SELECT count(*) FROM (
-      SELECT 1 FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune WHERE queue = NEW.queue AND prune_at < NEW.now LIMIT NEW.pruned));
-
-  INSERT INTO __alkstore_discard(id)
-  SELECT id
-  FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune
-  WHERE queue = NEW.queue AND prune_at < NEW.now
-  LIMIT NEW.pruned;
+  INSERT INTO __alkstore_prune_oldest(kind, n, queue, now)
+  SELECT kind, count(*), NEW.queue, NEW.now
+  FROM (SELECT kind FROM __alkstore_prunable WHERE queue = NEW.queue AND prune_at < NEW.now LIMIT NEW.pruned)
+  GROUP BY kind;
 
   -- The subquery selects the same jobs as the next statement.
   INSERT INTO __alkstore_add_stand_in
@@ -3037,6 +2922,27 @@ BEGIN
   INSERT INTO __alkstore_sweep_mark(queue, tenant)
   SELECT NEW.base, substr(NEW.queue, length(NEW.base || '/tenant=') + 1)
   WHERE NEW.queue <> NEW.base AND max(NEW.total_expired, NEW.total_pruned) = NEW.n;
+END;
+--> statement-breakpoint
+CREATE VIEW IF NOT EXISTS __alkstore_awaited(id, until) AS
+SELECT id, now + min(now - ended_at, 86400) FROM __alkstore_status s, __alkstore_clock
+WHERE (SELECT 1 FROM __alkstore_batch WHERE id = s.parent_id)
+  AND (SELECT prune_at < now FROM __alkstore_dead_job WHERE id = s.parent_id) IS NOT 1;
+--> statement-breakpoint
+CREATE TRIGGER IF NOT EXISTS __alkstore_prune_attempt INSTEAD OF INSERT ON __alkstore_prune WHEN NEW.kind = 'attempt'
+BEGIN
+  UPDATE __alkstore_attempt SET prune_at = NEW.until WHERE rowid = NEW.id AND NEW.until;
+  DELETE FROM __alkstore_attempt WHERE rowid = NEW.id AND NEW.until IS NULL;
+END;
+--> statement-breakpoint
+CREATE TRIGGER IF NOT EXISTS __alkstore_prune_status INSTEAD OF INSERT ON __alkstore_prune WHEN NEW.kind = 'status'
+BEGIN
+  UPDATE __alkstore_status SET prune_at = NEW.until WHERE id = NEW.id AND NEW.until;
+  SELECT RAISE(IGNORE) WHERE NEW.until;
+  INSERT INTO __alkstore_child(id, parent_id, queue, outcome)
+  SELECT id, parent_id, queue, 'lost' FROM __alkstore_status s
+  WHERE id = NEW.id AND (SELECT 1 FROM __alkstore_batch WHERE id = s.parent_id);
+  DELETE FROM __alkstore_status WHERE id = NEW.id;
 END;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS alkstore_end_claims(queue, worker_id, job_id, attempt) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
@@ -3075,7 +2981,7 @@ BEGIN
   CROSS JOIN __alkstore_job_2 j USING (id), __alkstore_clock
   WHERE worker_id = NEW.worker_id AND NEW.queue IN (queue, substr(queue, 1, instr(queue, '/tenant=') - 1))
     AND (abs(attempts) = CAST(NEW.attempt AS NUMERIC)) IS NOT 0 AND claim_expires_at >= now
-    AND (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) IS NULL
+    AND (SELECT serial_key FROM __alkstore_key WHERE id = j.id) IS NULL
     AND NOT EXISTS (SELECT 1 FROM json_each(NEW.except_ids) e WHERE CAST(e.value AS INTEGER) = abs(j.id))
   ON CONFLICT DO UPDATE SET (claim_expires_at, due_at) = (SELECT now - 1, now FROM __alkstore_clock);
   SELECT RAISE(IGNORE) WHERE changes() = 0;
@@ -3183,18 +3089,18 @@ BEGIN
 END;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS alkstore_next_due(queue, next_due) AS
-SELECT q.queue, (SELECT d.next_due FROM __alkstore_next_due_of d WHERE d.queues = json_array(q.queue))
+SELECT queue, (SELECT next_due FROM __alkstore_next_due_of WHERE queues = json_array(q.queue))
 FROM __alkstore_queues q
-WHERE NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = q.queue);
+WHERE NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = q.queue);
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS __alkstore_queues(queue) AS
 WITH RECURSIVE each(queue) AS (
   SELECT ''
   UNION ALL
   SELECT min(
-    coalesce((SELECT j.queue FROM __alkstore_job_2 j WHERE j.ready = 1 AND j.queue > e.queue ORDER BY j.queue LIMIT 1), x''),
-    coalesce((SELECT j.queue FROM __alkstore_job_2 j WHERE j.ready = 0 AND j.queue > e.queue ORDER BY j.queue LIMIT 1), x''),
-    coalesce((SELECT j.queue FROM __alkstore_job_2 j WHERE j.expires_at IS NOT NULL AND j.queue > e.queue ORDER BY j.queue LIMIT 1), x''))
+    coalesce((SELECT queue FROM __alkstore_job_2 WHERE ready = 1 AND queue > e.queue ORDER BY queue LIMIT 1), x''),
+    coalesce((SELECT queue FROM __alkstore_job_2 WHERE ready = 0 AND queue > e.queue ORDER BY queue LIMIT 1), x''),
+    coalesce((SELECT queue FROM __alkstore_job_2 WHERE expires_at IS NOT NULL AND queue > e.queue ORDER BY queue LIMIT 1), x''))
   FROM each e WHERE e.queue < x'')
 SELECT e.queue FROM each e WHERE e.queue NOT IN ('', x'');
 --> statement-breakpoint
@@ -3202,40 +3108,38 @@ CREATE VIEW IF NOT EXISTS __alkstore_next_due_of(queues, queue, next_due) AS
 SELECT e.json, e.value, max((
   SELECT min(due_at) FROM (
     SELECT coalesce(
-      (SELECT min(j.run_at, (SELECT now FROM __alkstore_clock)) FROM __alkstore_job_2 j
-       WHERE j.queue = e.value AND j.ready = 1 AND j.due_at <= (SELECT now FROM __alkstore_clock)
-         AND (j.expires_at IS NULL OR j.expires_at >= (SELECT now FROM __alkstore_clock))
-       ORDER BY j.priority DESC, j.run_at, j.id LIMIT 1),
-      (SELECT min(j.due_at) FROM __alkstore_job_2 j
-       WHERE j.queue = e.value AND j.ready = 1 AND j.due_at > (SELECT now FROM __alkstore_clock)
-         AND (j.expires_at IS NULL OR j.expires_at >= j.due_at))) AS due_at
+      (SELECT min(run_at, (SELECT now FROM __alkstore_clock)) FROM __alkstore_job_2
+       WHERE queue = e.value AND ready = 1 AND due_at <= (SELECT now FROM __alkstore_clock)
+         AND (expires_at IS NULL OR expires_at >= (SELECT now FROM __alkstore_clock))
+       ORDER BY priority DESC, run_at, id LIMIT 1),
+      (SELECT min(due_at) FROM __alkstore_job_2
+       WHERE queue = e.value AND ready = 1 AND due_at > (SELECT now FROM __alkstore_clock)
+         AND (expires_at IS NULL OR expires_at >= due_at))) AS due_at
     UNION ALL
     SELECT CASE WHEN instr(e.value, '/tenant=')  -- a claim has to set many expired jobs aside (tenants.sql)
       AND (SELECT has_backlog FROM __alkstore_backlog_of WHERE queues = json_array(e.value)) THEN (SELECT now FROM __alkstore_clock) END
     UNION ALL
     SELECT
-      (SELECT iif(j.due_at = 0, min(j.run_at, (SELECT now FROM __alkstore_clock)), j.due_at) FROM __alkstore_job_2 j
-       WHERE j.queue = e.value AND j.ready = 0
-         AND (j.expires_at IS NULL OR j.expires_at >= max(j.due_at, (SELECT now FROM __alkstore_clock)))
-       ORDER BY j.due_at LIMIT 1)
+      (SELECT iif(due_at = 0, min(run_at, (SELECT now FROM __alkstore_clock)), due_at) FROM __alkstore_job_2
+       WHERE queue = e.value AND ready = 0 AND (expires_at IS NULL OR expires_at >= max(due_at, (SELECT now FROM __alkstore_clock)))
+       ORDER BY due_at LIMIT 1)
     UNION ALL
     SELECT
-      (SELECT min(max(j.due_at, (SELECT now FROM __alkstore_clock))) FROM __alkstore_job_2 j
-       WHERE j.queue = e.value AND j.ready = -1 AND j.expires_at >= (SELECT now FROM __alkstore_clock)
-         AND j.expires_at >= j.due_at))),
+      (SELECT min(max(due_at, (SELECT now FROM __alkstore_clock))) FROM __alkstore_job_2
+       WHERE queue = e.value AND ready = -1 AND expires_at >= (SELECT now FROM __alkstore_clock) AND expires_at >= due_at))),
   coalesce((
-    SELECT max(max(coalesce(l.next_tick / l.rate, -99999999999), coalesce(iif(json_array_length(l.held) >= l.concurrency, (
+    SELECT max(max(coalesce(next_tick / rate, -99999999999), coalesce(iif(json_array_length(held) >= concurrency, (
       SELECT deadline + 1 FROM (
         SELECT deadline, row_number() OVER (ORDER BY deadline DESC) AS position FROM (
           SELECT (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) AS deadline FROM json_each(l.held) h))
       WHERE position = l.concurrency), NULL), -99999999999)))
     FROM __alkstore_current_limits l
-    WHERE EXISTS (SELECT 1 FROM __alkstore_queue_limit) AND l.queue IN (e.value,
+    WHERE EXISTS (SELECT 1 FROM __alkstore_queue_limit) AND queue IN (e.value,
       iif(substr(e.value, instr(e.value, '/tenant=')) = '/tenant=__alkstore_notices', NULL,
         substr(e.value, 1, instr(e.value, '/tenant=') - 1)))), -99999999999))
 FROM json_each e
-WHERE NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = e.value)
-  AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = substr(e.value, 1, instr(e.value, '/tenant=') - 1));
+WHERE NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = e.value)
+  AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = substr(e.value, 1, instr(e.value, '/tenant=') - 1));
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS alkstore_claim_job(queue, job_id, worker_id) AS SELECT NULL, NULL, NULL WHERE 0;
 --> statement-breakpoint
@@ -3268,8 +3172,8 @@ BEGIN
 END;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS alkstore_active_tenants(queue, tenant_queue) AS
-SELECT substr(q.queue, 1, instr(q.queue, '/tenant=') - 1), q.queue FROM __alkstore_queues q
-WHERE instr(q.queue, '/tenant=') AND q.queue NOT GLOB '__alkstore_outbox_*'
+SELECT substr(queue, 1, instr(queue, '/tenant=') - 1), queue FROM __alkstore_queues q
+WHERE instr(queue, '/tenant=') AND queue NOT GLOB '__alkstore_outbox_*'
   AND (SELECT has_backlog FROM __alkstore_backlog_of WHERE queues = json_array(q.queue));
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS __alkstore_active_tenants_of(queues, tenant_queue) AS
@@ -3279,9 +3183,9 @@ FROM json_each base CROSS JOIN json_each((
     SELECT base.value || '/tenant='
     UNION ALL
     SELECT min(
-      coalesce((SELECT j.queue FROM __alkstore_job_2 j WHERE j.ready = 1 AND j.queue > t.queue ORDER BY j.queue LIMIT 1), x''),
-      coalesce((SELECT j.queue FROM __alkstore_job_2 j WHERE j.ready = 0 AND j.queue > t.queue ORDER BY j.queue LIMIT 1), x''),
-      coalesce((SELECT j.queue FROM __alkstore_job_2 j WHERE j.expires_at IS NOT NULL AND j.queue > t.queue ORDER BY j.queue LIMIT 1), x''))
+      coalesce((SELECT queue FROM __alkstore_job_2 WHERE ready = 1 AND queue > t.queue ORDER BY queue LIMIT 1), x''),
+      coalesce((SELECT queue FROM __alkstore_job_2 WHERE ready = 0 AND queue > t.queue ORDER BY queue LIMIT 1), x''),
+      coalesce((SELECT queue FROM __alkstore_job_2 WHERE expires_at IS NOT NULL AND queue > t.queue ORDER BY queue LIMIT 1), x''))
     FROM tenant t WHERE t.queue < base.value || '/tenant>')
   SELECT json_group_array(t.queue) FROM tenant t
   WHERE iif(t.queue < base.value || '/tenant>', (SELECT has_backlog FROM __alkstore_backlog_of WHERE queues = json_array(t.queue)), 0))) active
@@ -3296,12 +3200,12 @@ SELECT e.json,
       SELECT CASE
         WHEN head.expires_at IS NULL OR head.expires_at >= (SELECT now FROM __alkstore_clock) THEN 1
         WHEN instr(e.value, '/tenant=') AND (
-          SELECT 1 FROM __alkstore_job_2 j
-          WHERE j.queue = e.value AND j.ready = 1 AND j.due_at <= (SELECT now FROM __alkstore_clock) LIMIT 1 OFFSET 100) THEN 1
+          SELECT 1 FROM __alkstore_job_2
+          WHERE queue = e.value AND ready = 1 AND due_at <= (SELECT now FROM __alkstore_clock) LIMIT 1 OFFSET 100) THEN 1
         ELSE EXISTS (
-          SELECT 1 FROM __alkstore_job_2 j
-          WHERE j.queue = e.value AND j.ready = 1 AND j.due_at <= (SELECT now FROM __alkstore_clock)
-            AND (j.expires_at IS NULL OR j.expires_at >= (SELECT now FROM __alkstore_clock)))
+          SELECT 1 FROM __alkstore_job_2
+          WHERE queue = e.value AND ready = 1 AND due_at <= (SELECT now FROM __alkstore_clock)
+            AND (expires_at IS NULL OR expires_at >= (SELECT now FROM __alkstore_clock)))
         END
       FROM __alkstore_job_2 head
       WHERE head.queue = e.value AND head.ready = 1 AND head.due_at <= (SELECT now FROM __alkstore_clock)) IS 1
@@ -3309,19 +3213,19 @@ SELECT e.json,
       SELECT CASE
         WHEN head.expires_at IS NULL OR head.expires_at >= (SELECT now FROM __alkstore_clock) THEN 1
         WHEN instr(e.value, '/tenant=') AND (
-          SELECT 1 FROM __alkstore_job_2 j
-          WHERE j.queue = e.value AND j.ready = 0 AND j.due_at <= (SELECT now FROM __alkstore_clock) LIMIT 1 OFFSET 100) THEN 1
+          SELECT 1 FROM __alkstore_job_2
+          WHERE queue = e.value AND ready = 0 AND due_at <= (SELECT now FROM __alkstore_clock) LIMIT 1 OFFSET 100) THEN 1
         ELSE EXISTS (
-          SELECT 1 FROM __alkstore_job_2 j
-          WHERE j.queue = e.value AND j.ready = 0 AND j.due_at <= (SELECT now FROM __alkstore_clock)
-            AND (j.expires_at IS NULL OR j.expires_at >= (SELECT now FROM __alkstore_clock)))
+          SELECT 1 FROM __alkstore_job_2
+          WHERE queue = e.value AND ready = 0 AND due_at <= (SELECT now FROM __alkstore_clock)
+            AND (expires_at IS NULL OR expires_at >= (SELECT now FROM __alkstore_clock)))
         END
       FROM __alkstore_job_2 head
       WHERE head.queue = e.value AND head.ready = 0 AND head.due_at <= (SELECT now FROM __alkstore_clock)) IS 1
     OR EXISTS (
-      SELECT 1 FROM __alkstore_job_2 j
-      WHERE j.queue = e.value AND j.ready = -1 AND j.due_at <= (SELECT now FROM __alkstore_clock)
-        AND j.expires_at >= (SELECT now FROM __alkstore_clock)))
+      SELECT 1 FROM __alkstore_job_2
+      WHERE queue = e.value AND ready = -1 AND due_at <= (SELECT now FROM __alkstore_clock)
+        AND expires_at >= (SELECT now FROM __alkstore_clock)))
 FROM json_each e;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS __alkstore_prune_inherited_limits(queue, n, now) AS SELECT NULL, NULL, NULL WHERE 0;
@@ -3443,13 +3347,14 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 --> statement-breakpoint
 CREATE TRIGGER IF NOT EXISTS __alkstore_claim_next_check INSTEAD OF INSERT ON alkstore_claim_next
 BEGIN
-  -- This checks the names and clears the last result.
-  INSERT INTO alkstore_claim(queue, worker_id, n) VALUES (NEW.queue, NEW.worker_id, 0);
+  INSERT INTO __alkstore_check_target VALUES (NEW.queue, NULL);
+  INSERT INTO __alkstore_check_name VALUES ('worker_id', NEW.worker_id);
   INSERT INTO __alkstore_check_option VALUES
     ('n', NEW.n, NULL, NULL),
     ('capacity', NEW.capacity, 0, 2147483647),
     ('idle', NEW.idle, 0, 1),
     ('prefetch_keys', NEW.prefetch_keys, 0, 1);
+  DELETE FROM __alkstore_claimed WHERE position > 0;
   -- This refuses a repeated request, calls __alkstore_claim_turns and writes the receipt.
   INSERT INTO __alkstore_offer_once(queue, worker_id, instance, request, n, capacity, idle, keys_may_wait, takes_turns)
   VALUES (
@@ -4023,7 +3928,7 @@ BEGIN
     excluded.dead_letter_retention_s, excluded.fired_until);
   DELETE FROM __alkstore_planned_run
   WHERE name = NEW.name AND (
-    NEW.run_times IS NULL OR (SELECT s.interval_s FROM __alkstore_schedule_2 s WHERE s.name = NEW.name) IS NOT 0
+    NEW.run_times IS NULL OR (SELECT interval_s FROM __alkstore_schedule_2 WHERE name = NEW.name) IS NOT 0
     OR run_at > (SELECT now FROM __alkstore_clock) AND run_at NOT IN (SELECT CAST(t.value AS INTEGER) FROM json_each(NEW.run_times) t));
   INSERT INTO __alkstore_save_schedule(
     name, spec, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key)
@@ -4069,12 +3974,12 @@ BEGIN
   FROM (
     SELECT
       iif(
-        s.interval_s = 0, (SELECT count(*) FROM __alkstore_planned_run r WHERE r.name = s.name AND r.run_at <= NEW.until),
-        (NEW.until - s.next_run_at + s.interval_s) / s.interval_s) AS runs,
+        interval_s = 0, (SELECT count(*) FROM __alkstore_planned_run WHERE name = s.name AND run_at <= NEW.until),
+        (NEW.until - next_run_at + interval_s) / interval_s) AS runs,
       iif(
-        s.interval_s = 0, (SELECT max(r.run_at) FROM __alkstore_planned_run r WHERE r.name = s.name AND r.run_at <= NEW.until),
-        NEW.until - (NEW.until - s.next_run_at) % s.interval_s) AS boundary
-    FROM __alkstore_schedule_2 s WHERE s.name = NEW.name), (SELECT 0 AS is_rest UNION ALL SELECT 1)
+        interval_s = 0, (SELECT max(run_at) FROM __alkstore_planned_run WHERE name = s.name AND run_at <= NEW.until),
+        NEW.until - (NEW.until - next_run_at) % interval_s) AS boundary
+    FROM __alkstore_schedule_2 s WHERE name = NEW.name), (SELECT 0 AS is_rest UNION ALL SELECT 1)
   ORDER BY is_rest;
 END;
 --> statement-breakpoint
@@ -4099,7 +4004,7 @@ BEGIN
   SELECT
     s.name, s.queue, s.next_run_at, s.interval_s, iif(t.paused_at IS NULL, coalesce(d.catch_up, 'all'), 'paused'),
     iif(
-      s.interval_s = 0, (SELECT max(r.run_at) FROM __alkstore_planned_run r WHERE r.name = s.name AND r.run_at <= s.now),
+      s.interval_s = 0, (SELECT max(run_at) FROM __alkstore_planned_run WHERE name = s.name AND run_at <= s.now),
       s.next_run_at + (s.missed - 1) * s.interval_s),
     iif(d.catch_up IS NULL, NULL, s.now - s.expires_s), s.missed, s.now
   FROM (
@@ -4108,7 +4013,7 @@ BEGIN
       SELECT
         s.name, s.queue, s.next_run_at, s.interval_s, s.expires_s, c.now,
         iif(
-          s.interval_s = 0, (SELECT count(*) FROM __alkstore_planned_run r WHERE r.name = s.name AND r.run_at <= c.now),
+          s.interval_s = 0, (SELECT count(*) FROM __alkstore_planned_run WHERE name = s.name AND run_at <= c.now),
           (c.now - s.next_run_at) / s.interval_s + 1) AS missed
       FROM __alkstore_clock c CROSS JOIN __alkstore_schedule_2 s INDEXED BY __alkstore_schedule_2_due ON s.next_run_at <= c.now
       WHERE NEW.name IS NULL OR s.name = NEW.name
@@ -4163,7 +4068,7 @@ BEGIN
   UPDATE __alkstore_schedule_detail SET fired_until = NEW.last_due WHERE NEW.interval_s = 0 AND name = NEW.name AND fired_until < NEW.last_due;
   UPDATE __alkstore_schedule_2 SET
     next_run_at = iif(
-      NEW.interval_s = 0, coalesce((SELECT min(r.run_at) FROM __alkstore_planned_run r WHERE r.name = NEW.name), 253370764800),
+      NEW.interval_s = 0, coalesce((SELECT min(run_at) FROM __alkstore_planned_run WHERE name = NEW.name), 253370764800),
       NEW.last_due + NEW.interval_s),
     last_error = NULL
   WHERE name = NEW.name;
@@ -4195,7 +4100,7 @@ BEGIN
       SELECT j.id FROM json_each(NEW.job_ids) e CROSS JOIN __alkstore_job_2 j ON j.id = e.value
       WHERE +j.queue = NEW.queue AND coalesce(j.expires_at >= NEW.now, 1)
       UNION ALL
-      SELECT f.job_id FROM __alkstore_fired f WHERE f.position = (SELECT max(position) FROM __alkstore_fired) AND f.name = NEW.name))
+      SELECT job_id FROM __alkstore_fired WHERE position = (SELECT max(position) FROM __alkstore_fired) AND name = NEW.name))
   WHERE name = NEW.name;
 END;
 --> statement-breakpoint
@@ -4229,7 +4134,7 @@ BEGIN
     AND id = (SELECT job_id FROM __alkstore_fired WHERE position = last_insert_rowid());
   UPDATE __alkstore_schedule_state SET last_run_at = NEW.boundary, last_job_id = (SELECT job_id FROM __alkstore_fired WHERE position = last_insert_rowid())
   WHERE name = NEW.name AND NEW.is_extra IS NULL
-    AND (NEW.name, NEW.boundary) = (SELECT f.name, f.boundary FROM __alkstore_fired f WHERE f.position = last_insert_rowid());
+    AND (NEW.name, NEW.boundary) = (SELECT name, boundary FROM __alkstore_fired WHERE position = last_insert_rowid());
   INSERT INTO __alkstore_record_skips(name, runs, boundary, reason)
   SELECT NEW.name, 1, NEW.boundary, 'merged' WHERE changes() = 0 AND NEW.is_extra IS NULL;
 END;
@@ -4404,9 +4309,9 @@ CREATE VIEW IF NOT EXISTS alkstore_unread(stream, consumer, event_offset, payloa
 SELECT
   c.stream, c.name, e.event_offset, e.payload, e.published_at,
   coalesce(
-    (SELECT p.event_offset FROM alkstore_events p
-     WHERE p.stream = c.stream AND p.event_offset > c.event_offset AND p.event_offset < e.event_offset
-     ORDER BY p.event_offset DESC LIMIT 1),
+    (SELECT event_offset FROM alkstore_events
+     WHERE stream = c.stream AND event_offset > c.event_offset AND event_offset < e.event_offset
+     ORDER BY event_offset DESC LIMIT 1),
     c.event_offset)
 FROM __alkstore_consumer c CROSS JOIN alkstore_events e ON e.stream = c.stream AND e.event_offset > c.event_offset
 ORDER BY c.stream, c.name, e.event_offset;
@@ -4910,7 +4815,7 @@ WHEN (SELECT done FROM alkstore_deleted)
 BEGIN
   DELETE FROM __alkstore_attempt WHERE rowid = NEW.attempt_row;
   DELETE FROM __alkstore_ended_batch WHERE id = NEW.batch_id;
-  INSERT INTO __alkstore_forget_status(id) VALUES (NEW.status_id);
+  INSERT INTO __alkstore_prune(kind, id) VALUES ('status', NEW.status_id);
   INSERT INTO __alkstore_count_deleted VALUES (1, NEW.n);
 END;
 --> statement-breakpoint
@@ -5028,7 +4933,7 @@ BEGIN
     UNION ALL SELECT id, queue, payload FROM __alkstore_dead_job WHERE id > NEW.passed AND id <= NEW.last_id
     UNION ALL SELECT id, queue, NULL FROM __alkstore_ended_batch NOT INDEXED WHERE id > NEW.passed AND id <= NEW.last_id
     UNION ALL SELECT id, queue, NULL FROM __alkstore_status NOT INDEXED WHERE id > NEW.passed AND id <= NEW.last_id
-    UNION ALL SELECT id, NULL, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = o.id)
+    UNION ALL SELECT id, NULL, (SELECT payload FROM __alkstore_payload WHERE id = o.id)
     FROM __alkstore_notice o WHERE id > NEW.passed AND id <= NEW.last_id
     UNION ALL SELECT job_id, queue, payload
     FROM __alkstore_attempt INDEXED BY __alkstore_attempt_job WHERE job_id > NEW.passed AND job_id <= NEW.last_id)
@@ -5160,19 +5065,19 @@ END;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS alkstore_dead_jobs AS
 SELECT
-  j.id AS job_id, j.queue, 'dead' AS state,
-  coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)) AS payload,
-  j.priority, j.attempts, j.max_attempts, j.visibility_timeout_s, j.backoff_base_s, j.dead_letter_retention_s,
-  j.worker_id, j.created_at, j.run_at, j.expires_at, j.claimed_at, j.claim_expires_at, j.retry_error,
-  j.last_error, j.died_at, j.released, 'dead' AS condition,
-  (SELECT k.unique_key FROM __alkstore_key k WHERE k.id = j.id) AS unique_key,
-  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key
+  id AS job_id, queue, 'dead' AS state,
+  coalesce(payload, (SELECT payload FROM __alkstore_payload WHERE id = j.id)) AS payload,
+  priority, attempts, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s,
+  worker_id, created_at, run_at, expires_at, claimed_at, claim_expires_at, retry_error,
+  last_error, died_at, released, 'dead' AS condition,
+  (SELECT unique_key FROM __alkstore_key WHERE id = j.id) AS unique_key,
+  (SELECT serial_key FROM __alkstore_key WHERE id = j.id) AS serial_key
 FROM __alkstore_dead_job j;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS alkstore_jobs AS
 SELECT
   j.id AS job_id, j.queue, CASE WHEN j.claim_expires_at IS NULL THEN 'pending' ELSE 'processing' END AS state,
-  coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)) AS payload,
+  coalesce(j.payload, (SELECT payload FROM __alkstore_payload WHERE id = j.id)) AS payload,
   j.priority, j.attempts, j.max_attempts, j.visibility_timeout_s, j.backoff_base_s, j.dead_letter_retention_s,
   j.worker_id, j.created_at, j.run_at, j.expires_at, j.claimed_at, j.claim_expires_at, j.retry_error,
   CAST(NULL AS TEXT) AS last_error, CAST(NULL AS INTEGER) AS died_at, j.released,
@@ -5184,8 +5089,8 @@ SELECT
     WHEN j.claim_expires_at >= c.now THEN 'processing'
     ELSE 'lapsed'
   END AS condition,
-  (SELECT k.unique_key FROM __alkstore_key k WHERE k.id = j.id) AS unique_key,
-  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key
+  (SELECT unique_key FROM __alkstore_key WHERE id = j.id) AS unique_key,
+  (SELECT serial_key FROM __alkstore_key WHERE id = j.id) AS serial_key
 FROM __alkstore_clock c CROSS JOIN __alkstore_job_2 j
 WHERE +j.id > 0  -- hides stand-ins (queue/stand_ins.sql)
 UNION ALL
@@ -5197,7 +5102,7 @@ FROM alkstore_dead_jobs;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS alkstore_batches(job_id, queue, state, total, remaining, succeeded, dead, cancelled, created_at, ended_at) AS
 SELECT
-  id, queue, +(SELECT s.state FROM __alkstore_batch_state s WHERE s.id = b.id), total, +remaining,
+  id, queue, +(SELECT state FROM __alkstore_batch_state WHERE id = b.id), total, +remaining,
   total - remaining - dead - cancelled, +dead, +cancelled, created_at, CAST(NULL AS INTEGER)
 FROM __alkstore_batch_counts b
 UNION ALL
@@ -5206,26 +5111,26 @@ FROM __alkstore_ended_batch;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS alkstore_parents(queue, job_id, parent_queue, parent_id, state) AS
 SELECT
-  c.queue, c.id, (SELECT b.queue FROM __alkstore_batch b WHERE b.id = c.parent_id), c.parent_id,
-  (SELECT s.state FROM __alkstore_batch_state s WHERE s.id = c.parent_id)
-FROM __alkstore_child c WHERE c.outcome IS NOT 'lost';
+  queue, id, (SELECT queue FROM __alkstore_batch WHERE id = c.parent_id), parent_id,
+  (SELECT state FROM __alkstore_batch_state WHERE id = c.parent_id)
+FROM __alkstore_child c WHERE outcome IS NOT 'lost';
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS alkstore_status AS
 SELECT
   s.job_id, s.queue, s.state, s.attempts, s.created_at, s.run_at, s.started_at, s.ended_at,
   (SELECT substr(latest, 1, instr(latest || char(10), char(10)) - 1) FROM (
     SELECT coalesce(s.error, (
-      SELECT a.error FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_job
-      WHERE a.job_id = s.job_id AND a.error IS NOT NULL ORDER BY a.attempt DESC LIMIT 1)) AS latest)) AS error,
-  (SELECT r.progress FROM __alkstore_status r WHERE r.id = s.job_id) AS progress,
-  (SELECT r.result FROM __alkstore_status r WHERE r.id = s.job_id AND r.state IS NOT NULL) AS result,
-  (SELECT r.result_error FROM __alkstore_status r WHERE r.id = s.job_id AND r.state IS NOT NULL) AS result_error,
-  (SELECT b.state FROM alkstore_batches b WHERE b.job_id = s.job_id) AS batch_state,
-  (SELECT b.total FROM alkstore_batches b WHERE b.job_id = s.job_id) AS total,
-  (SELECT b.remaining FROM alkstore_batches b WHERE b.job_id = s.job_id) AS remaining,
-  (SELECT b.succeeded FROM alkstore_batches b WHERE b.job_id = s.job_id) AS succeeded,
-  (SELECT b.dead FROM alkstore_batches b WHERE b.job_id = s.job_id) AS dead,
-  (SELECT b.cancelled FROM alkstore_batches b WHERE b.job_id = s.job_id) AS cancelled
+      SELECT error FROM __alkstore_attempt INDEXED BY __alkstore_attempt_job
+      WHERE job_id = s.job_id AND error IS NOT NULL ORDER BY attempt DESC LIMIT 1)) AS latest)) AS error,
+  (SELECT progress FROM __alkstore_status WHERE id = s.job_id) AS progress,
+  (SELECT result FROM __alkstore_status WHERE id = s.job_id AND state IS NOT NULL) AS result,
+  (SELECT result_error FROM __alkstore_status WHERE id = s.job_id AND state IS NOT NULL) AS result_error,
+  (SELECT state FROM alkstore_batches WHERE job_id = s.job_id) AS batch_state,
+  (SELECT total FROM alkstore_batches WHERE job_id = s.job_id) AS total,
+  (SELECT remaining FROM alkstore_batches WHERE job_id = s.job_id) AS remaining,
+  (SELECT succeeded FROM alkstore_batches WHERE job_id = s.job_id) AS succeeded,
+  (SELECT dead FROM alkstore_batches WHERE job_id = s.job_id) AS dead,
+  (SELECT cancelled FROM alkstore_batches WHERE job_id = s.job_id) AS cancelled
 FROM (
   SELECT
     id AS job_id, +queue AS queue, iif(claim_expires_at >= (SELECT now FROM __alkstore_clock), 'running', 'waiting') AS state,
@@ -5240,11 +5145,11 @@ FROM (
   SELECT
     job_id, +queue, iif(outcome = 'done', 'succeeded', 'cancelled'), attempt, CAST(NULL AS INTEGER), run_at, claimed_at, ended_at, error
   FROM __alkstore_attempt f INDEXED BY __alkstore_attempt_job
-  WHERE outcome IN ('done', 'cancelled') AND NOT EXISTS (SELECT 1 FROM __alkstore_status r WHERE r.id = f.job_id)) s;
+  WHERE outcome IN ('done', 'cancelled') AND NOT EXISTS (SELECT 1 FROM __alkstore_status WHERE id = f.job_id)) s;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS alkstore_child_results AS
 SELECT
-  (SELECT b.queue FROM alkstore_batches b WHERE b.job_id = r.parent_id) AS parent_queue, r.parent_id, r.id AS job_id, r.queue,
+  (SELECT queue FROM alkstore_batches WHERE job_id = r.parent_id) AS parent_queue, r.parent_id, r.id AS job_id, r.queue,
   r.result, r.result_error
 FROM (
   SELECT parent_id, id, queue, CAST(NULL AS TEXT) AS result,
@@ -5267,9 +5172,9 @@ SELECT queue, id AS job_id, ready, expires_at
 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires WHERE expires_at IS NOT NULL;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS __alkstore_jobs_by_serial_key AS
-SELECT k.queue, k.id AS job_id, k.serial_key, (SELECT j.ready = 2 FROM __alkstore_job_2 j WHERE j.id = k.id) AS blocked,
-  iif(k.serial_key GLOB 'debounce=*', (SELECT j.expires_at FROM __alkstore_job_2 j WHERE j.id = k.id), NULL) AS expires_at
-FROM __alkstore_key k INDEXED BY __alkstore_key_serial WHERE k.serial_key IS NOT NULL AND +k.id > 0;
+SELECT queue, id AS job_id, serial_key, (SELECT ready = 2 FROM __alkstore_job_2 WHERE id = k.id) AS blocked,
+  iif(serial_key GLOB 'debounce=*', (SELECT expires_at FROM __alkstore_job_2 WHERE id = k.id), NULL) AS expires_at
+FROM __alkstore_key k INDEXED BY __alkstore_key_serial WHERE serial_key IS NOT NULL AND +id > 0;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS __alkstore_jobs_by_death AS
 SELECT id AS job_id, died_at FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_died WHERE attempts >= 0;
@@ -5402,15 +5307,15 @@ SELECT
   s.id AS job_id, s.base AS queue, iif(j.queue <> s.base, substr(j.queue, length(s.base) + 9), NULL) AS tenant,
   (SELECT task FROM (
      SELECT CASE WHEN json_valid(body) AND json_type(body, '$.task') = 'text' THEN json_extract(body, '$.task') END AS task
-     FROM (SELECT coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)) AS body))
+     FROM (SELECT coalesce(j.payload, (SELECT payload FROM __alkstore_payload WHERE id = j.id)) AS body))
    WHERE task NOT GLOB char(42, 65533, 42)) AS task,
   j.queue AS full_queue, iif(j.claim_expires_at IS NULL, 'pending', 'processing') AS state,
-  (SELECT l.condition FROM alkstore_jobs l WHERE l.job_id = j.id) AS condition,
-  coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)) AS payload,
+  (SELECT condition FROM alkstore_jobs WHERE job_id = j.id) AS condition,
+  coalesce(j.payload, (SELECT payload FROM __alkstore_payload WHERE id = j.id)) AS payload,
   j.priority, j.attempts, j.released, j.max_attempts, j.worker_id, j.created_at, j.run_at, j.expires_at, j.claimed_at,
   j.claim_expires_at, j.retry_error,
-  (SELECT k.unique_key FROM __alkstore_key k WHERE k.id = j.id) AS unique_key,
-  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key
+  (SELECT unique_key FROM __alkstore_key WHERE id = j.id) AS unique_key,
+  (SELECT serial_key FROM __alkstore_key WHERE id = j.id) AS serial_key
 FROM (
   SELECT s.base, i.id, 1 AS ready FROM span s CROSS JOIN __alkstore_job_2 i INDEXED BY __alkstore_job_2_ready
   WHERE i.ready = 1 AND i.queue >= s.low AND i.queue < s.high
@@ -5426,7 +5331,7 @@ FROM (
   UNION ALL
   SELECT s.base, i.id, 2 FROM span s CROSS JOIN __alkstore_batch i INDEXED BY __alkstore_batch_queue
   WHERE i.queue >= s.low AND i.queue < s.high
-    AND (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = i.id) IS NULL) s
+    AND (SELECT serial_key FROM __alkstore_key WHERE id = i.id) IS NULL) s
 -- For an equality, SQLite might read the whole table to build a Bloom filter.
 CROSS JOIN __alkstore_job_2 j NOT INDEXED ON j.id BETWEEN s.id AND s.id AND +j.ready = s.ready AND +j.id > 0;
 --> statement-breakpoint
@@ -5435,13 +5340,13 @@ SELECT
   j.id AS job_id, s.base AS queue, iif(j.queue <> s.base, substr(j.queue, length(s.base) + 9), NULL) AS tenant,
   (SELECT task FROM (
      SELECT CASE WHEN json_valid(body) AND json_type(body, '$.task') = 'text' THEN json_extract(body, '$.task') END AS task
-     FROM (SELECT coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)) AS body))
+     FROM (SELECT coalesce(j.payload, (SELECT payload FROM __alkstore_payload WHERE id = j.id)) AS body))
    WHERE task NOT GLOB char(42, 65533, 42)) AS task,
-  j.queue AS full_queue, coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)) AS payload,
+  j.queue AS full_queue, coalesce(j.payload, (SELECT payload FROM __alkstore_payload WHERE id = j.id)) AS payload,
   j.priority, j.attempts, j.released, j.max_attempts, j.worker_id, j.created_at, j.run_at, j.expires_at, j.claimed_at, j.retry_error,
-  (SELECT k.unique_key FROM __alkstore_key k WHERE k.id = j.id) AS unique_key,
-  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key,
-  j.last_error, j.died_at, (SELECT g.error_group FROM __alkstore_jobs_by_error g WHERE g.job_id = j.id) AS error_group
+  (SELECT unique_key FROM __alkstore_key WHERE id = j.id) AS unique_key,
+  (SELECT serial_key FROM __alkstore_key WHERE id = j.id) AS serial_key,
+  j.last_error, j.died_at, (SELECT error_group FROM __alkstore_jobs_by_error WHERE job_id = j.id) AS error_group
 FROM __alkstore_queue_spans s CROSS JOIN __alkstore_dead_job j INDEXED BY __alkstore_dead_job_queue_died
 WHERE j.max_attempts >= 0 AND j.queue >= s.low AND j.queue < s.high;
 --> statement-breakpoint
@@ -5510,10 +5415,10 @@ CREATE VIEW IF NOT EXISTS alkstore_limit_usage AS
 SELECT queue, slots_in_use, has_backlog, iif(has_backlog, used_up, NULL) AS held_by
 FROM (
   SELECT *, CASE
-    WHEN (SELECT b.has_backlog FROM __alkstore_backlog_of b WHERE b.queues = json_array(u.queue)) THEN 1
+    WHEN (SELECT has_backlog FROM __alkstore_backlog_of WHERE queues = json_array(u.queue)) THEN 1
     WHEN used_up IS NULL OR instr(queue, '/tenant=') THEN 0
     ELSE EXISTS (
-      SELECT 1 FROM alkstore_active_tenants t WHERE t.queue = u.queue AND t.tenant_queue <> u.queue || '/tenant=__alkstore_notices')
+      SELECT 1 FROM alkstore_active_tenants WHERE queue = u.queue AND tenant_queue <> u.queue || '/tenant=__alkstore_notices')
   END AS has_backlog
   FROM (
     SELECT *, CASE WHEN slots_in_use >= concurrency THEN 'concurrency' WHEN is_rate_used THEN 'rate' END AS used_up
@@ -5542,9 +5447,9 @@ GROUP BY base;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS alkstore_tenant_stats AS
 SELECT
-  substr(s.queue, 1, instr(s.queue, '/tenant=') - 1) AS queue, substr(s.queue, instr(s.queue, '/tenant=') + 8) AS tenant,
-  s.queue AS tenant_queue, ready, delayed, processing, lapsed, expired, dead, oldest_ready_at, waiting, paused
-FROM alkstore_queue_stats s WHERE instr(s.queue, '/tenant=') AND s.queue NOT GLOB '__alkstore_outbox_*';
+  substr(queue, 1, instr(queue, '/tenant=') - 1) AS queue, substr(queue, instr(queue, '/tenant=') + 8) AS tenant,
+  queue AS tenant_queue, ready, delayed, processing, lapsed, expired, dead, oldest_ready_at, waiting, paused
+FROM alkstore_queue_stats WHERE instr(queue, '/tenant=') AND queue NOT GLOB '__alkstore_outbox_*';
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS alkstore_schedules AS
 SELECT name, spec, queue, payload, priority, max_attempts, expires_s, next_run_at, last_error, created_at, unique_key, serial_key
@@ -5556,10 +5461,10 @@ SELECT
   d.name, d.catch_up, d.job_payload, d.visibility_timeout_s, d.backoff_base_s, d.dead_letter_retention_s,
   iif(
     s.interval_s = 0,
-    (SELECT count(*) FROM __alkstore_planned_run r WHERE r.name = s.name AND r.run_at > (SELECT now FROM __alkstore_clock)), NULL),
+    (SELECT count(*) FROM __alkstore_planned_run WHERE name = s.name AND run_at > (SELECT now FROM __alkstore_clock)), NULL),
   iif(
     s.interval_s = 0,
-    max(d.fired_until, coalesce((SELECT max(r.run_at) FROM __alkstore_planned_run r WHERE r.name = s.name), d.fired_until)), NULL)
+    max(d.fired_until, coalesce((SELECT max(run_at) FROM __alkstore_planned_run WHERE name = s.name), d.fired_until)), NULL)
 FROM __alkstore_schedule_2 s JOIN __alkstore_schedule_detail d ON d.name = s.name WHERE d.catch_up IS NOT NULL;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS alkstore_planned_runs(name, run_at, payload) AS
@@ -5581,20 +5486,19 @@ CREATE VIEW IF NOT EXISTS alkstore_streams(stream, first_offset, last_offset, fi
 WITH RECURSIVE each(stream) AS (
   SELECT min(stream) FROM alkstore_events
   UNION ALL
-  SELECT (SELECT min(e.stream) FROM alkstore_events e WHERE e.stream > each.stream) FROM each WHERE each.stream IS NOT NULL)
+  SELECT (SELECT min(stream) FROM alkstore_events WHERE stream > each.stream) FROM each WHERE each.stream IS NOT NULL)
 SELECT
   each.stream,
-  (SELECT min(e.event_offset) FROM alkstore_events e WHERE e.stream = each.stream),
-  (SELECT max(e.event_offset) FROM alkstore_events e WHERE e.stream = each.stream),
-  (SELECT e.published_at FROM alkstore_events e WHERE e.stream = each.stream ORDER BY e.event_offset LIMIT 1),
-  (SELECT e.published_at FROM alkstore_events e WHERE e.stream = each.stream ORDER BY e.event_offset DESC LIMIT 1)
+  (SELECT min(event_offset) FROM alkstore_events WHERE stream = each.stream),
+  (SELECT max(event_offset) FROM alkstore_events WHERE stream = each.stream),
+  (SELECT published_at FROM alkstore_events WHERE stream = each.stream ORDER BY event_offset LIMIT 1),
+  (SELECT published_at FROM alkstore_events WHERE stream = each.stream ORDER BY event_offset DESC LIMIT 1)
 FROM each WHERE each.stream IS NOT NULL;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS alkstore_consumers(stream, consumer, event_offset, saved_at, lag, oldest_unread_at) AS
-SELECT c.stream, c.name, c.event_offset, c.saved_at,
-  (SELECT count(*) FROM alkstore_events e WHERE e.stream = c.stream AND e.event_offset > c.event_offset),
-  (SELECT e.published_at FROM alkstore_events e WHERE e.stream = c.stream AND e.event_offset > c.event_offset
-   ORDER BY e.event_offset LIMIT 1)
+SELECT stream, name, event_offset, saved_at,
+  (SELECT count(*) FROM alkstore_events WHERE stream = c.stream AND event_offset > c.event_offset),
+  (SELECT published_at FROM alkstore_events WHERE stream = c.stream AND event_offset > c.event_offset ORDER BY event_offset LIMIT 1)
 FROM __alkstore_consumer c;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS alkstore_workers AS
@@ -5666,7 +5570,7 @@ settings AS (
     SELECT substr(queue, 19), concurrency, rate, iif(rate IS NULL, NULL, per_s), 1
     FROM __alkstore_queue_limit WHERE queue GLOB '__alkstore_shared_*')
   WINDOW w AS (PARTITION BY queue))
-SELECT u.queue, l.concurrency, l.rate, l.per_s, l.shared
+SELECT u.queue, l.concurrency, l.rate, l.per_s, l.shared, u.held_by IS NOT NULL AS is_used_up
 FROM (SELECT *, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base FROM alkstore_limit_usage) u
 CROSS JOIN settings l ON l.queue = iif(u.queue IN (SELECT queue FROM settings), u.queue, u.base || '/tenant=')
 LEFT JOIN staff w ON w.queue = u.queue
@@ -5710,27 +5614,26 @@ FROM json_each(
   "__alkstore_task_activity_key"],
 "view": ["__alkstore_acquire_lock", "__alkstore_active_tenants_of", "__alkstore_add_activity", "__alkstore_add_child",
   "__alkstore_add_keys", "__alkstore_add_receipt", "__alkstore_add_stand_in", "__alkstore_add_task_period",
-  "__alkstore_admit", "__alkstore_admit_shared", "__alkstore_allowance", "__alkstore_awaited", "__alkstore_backlog_of",
-  "__alkstore_batch_counts", "__alkstore_batch_move", "__alkstore_batch_state", "__alkstore_before_ack",
-  "__alkstore_before_cancel", "__alkstore_bury", "__alkstore_cancel", "__alkstore_cancel_batch",
-  "__alkstore_cancellable", "__alkstore_charge_limit", "__alkstore_check_calendar", "__alkstore_check_consumer",
-  "__alkstore_check_count", "__alkstore_check_histogram", "__alkstore_check_interval", "__alkstore_check_keys",
-  "__alkstore_check_limit", "__alkstore_check_name", "__alkstore_check_option", "__alkstore_check_options",
-  "__alkstore_check_outcome", "__alkstore_check_owner", "__alkstore_check_payload", "__alkstore_check_public_name",
-  "__alkstore_check_request", "__alkstore_check_stream_name", "__alkstore_check_target", "__alkstore_check_task",
-  "__alkstore_claim", "__alkstore_claim_fitting", "__alkstore_claim_job", "__alkstore_claim_pass",
-  "__alkstore_claim_share", "__alkstore_claim_shares", "__alkstore_claim_turns", "__alkstore_claimable",
-  "__alkstore_clock", "__alkstore_count_deleted", "__alkstore_current_limits", "__alkstore_delay_start",
-  "__alkstore_delete_batch", "__alkstore_delete_key", "__alkstore_delete_receipt", "__alkstore_delete_record",
-  "__alkstore_delete_sample", "__alkstore_discard", "__alkstore_doctor_batches", "__alkstore_doctor_clients",
-  "__alkstore_doctor_dead_jobs", "__alkstore_doctor_declined", "__alkstore_doctor_failing", "__alkstore_doctor_history",
-  "__alkstore_doctor_job_groups", "__alkstore_doctor_live_jobs", "__alkstore_doctor_orphans",
-  "__alkstore_doctor_schedules", "__alkstore_doctor_stand_ins", "__alkstore_end_batch", "__alkstore_end_child",
-  "__alkstore_end_short_pass", "__alkstore_end_status", "__alkstore_erase_after", "__alkstore_erase_batch",
-  "__alkstore_erase_job", "__alkstore_erase_setting", "__alkstore_erase_settings", "__alkstore_erase_window",
-  "__alkstore_fail_parent", "__alkstore_failed_batch", "__alkstore_find_turns", "__alkstore_fire",
-  "__alkstore_fire_if_retimed", "__alkstore_fire_latest", "__alkstore_fire_schedule", "__alkstore_forget_attempt",
-  "__alkstore_forget_batch", "__alkstore_forget_child", "__alkstore_forget_event", "__alkstore_forget_status",
+  "__alkstore_allowance", "__alkstore_awaited", "__alkstore_backlog_of", "__alkstore_batch_counts",
+  "__alkstore_batch_move", "__alkstore_batch_state", "__alkstore_before_ack", "__alkstore_before_cancel",
+  "__alkstore_bury", "__alkstore_cancel", "__alkstore_cancel_batch", "__alkstore_cancellable",
+  "__alkstore_charge_limit", "__alkstore_check_calendar", "__alkstore_check_consumer", "__alkstore_check_count",
+  "__alkstore_check_histogram", "__alkstore_check_interval", "__alkstore_check_keys", "__alkstore_check_limit",
+  "__alkstore_check_name", "__alkstore_check_option", "__alkstore_check_options", "__alkstore_check_outcome",
+  "__alkstore_check_owner", "__alkstore_check_payload", "__alkstore_check_public_name", "__alkstore_check_request",
+  "__alkstore_check_stream_name", "__alkstore_check_target", "__alkstore_check_task", "__alkstore_claim_fitting",
+  "__alkstore_claim_job", "__alkstore_claim_pass", "__alkstore_claim_share", "__alkstore_claim_shares",
+  "__alkstore_claim_turns", "__alkstore_claimable", "__alkstore_clock", "__alkstore_count_deleted",
+  "__alkstore_current_limits", "__alkstore_delay_start", "__alkstore_delete_batch", "__alkstore_delete_key",
+  "__alkstore_delete_receipt", "__alkstore_delete_record", "__alkstore_delete_sample", "__alkstore_discard",
+  "__alkstore_doctor_batches", "__alkstore_doctor_clients", "__alkstore_doctor_dead_jobs", "__alkstore_doctor_declined",
+  "__alkstore_doctor_failing", "__alkstore_doctor_history", "__alkstore_doctor_job_groups",
+  "__alkstore_doctor_live_jobs", "__alkstore_doctor_orphans", "__alkstore_doctor_schedules",
+  "__alkstore_doctor_stand_ins", "__alkstore_end_batch", "__alkstore_end_child", "__alkstore_end_short_pass",
+  "__alkstore_end_status", "__alkstore_erase_after", "__alkstore_erase_batch", "__alkstore_erase_job",
+  "__alkstore_erase_setting", "__alkstore_erase_settings", "__alkstore_erase_window", "__alkstore_fail_parent",
+  "__alkstore_failed_batch", "__alkstore_find_turns", "__alkstore_fire", "__alkstore_fire_if_retimed",
+  "__alkstore_fire_latest", "__alkstore_fire_schedule", "__alkstore_forget_child", "__alkstore_forget_event",
   "__alkstore_free_task_name", "__alkstore_held", "__alkstore_held_queues", "__alkstore_history_records",
   "__alkstore_inherit_limit", "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death", "__alkstore_jobs_by_due",
   "__alkstore_jobs_by_error", "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_retry",
@@ -5739,28 +5642,29 @@ FROM json_each(
   "__alkstore_missing", "__alkstore_move", "__alkstore_move_to", "__alkstore_move_turn", "__alkstore_next_due_of",
   "__alkstore_offer", "__alkstore_offer_allowed", "__alkstore_offer_once", "__alkstore_open_batch",
   "__alkstore_past_activity", "__alkstore_percentile", "__alkstore_plan", "__alkstore_postpone", "__alkstore_promote",
-  "__alkstore_prune_check_ins", "__alkstore_prune_inherited_limits", "__alkstore_prune_keys", "__alkstore_prune_locks",
-  "__alkstore_purge_range", "__alkstore_purge_window", "__alkstore_queue_spans", "__alkstore_queues",
-  "__alkstore_record_admitted", "__alkstore_record_attempt", "__alkstore_record_skips", "__alkstore_record_tasks",
-  "__alkstore_refuse_payload", "__alkstore_rejoin_batch", "__alkstore_release", "__alkstore_remember_turn",
-  "__alkstore_replace_job", "__alkstore_rewind", "__alkstore_rewrite", "__alkstore_sample_backlog",
-  "__alkstore_save_scan", "__alkstore_save_schedule", "__alkstore_save_status", "__alkstore_scan_tenant",
-  "__alkstore_scan_tenants", "__alkstore_schedule_clocks", "__alkstore_schedule_failed", "__alkstore_schedule_set",
-  "__alkstore_send_notice", "__alkstore_set_claim_stop", "__alkstore_settle", "__alkstore_skip_until",
-  "__alkstore_start_deleting", "__alkstore_start_search", "__alkstore_store_limit", "__alkstore_store_payload",
-  "__alkstore_sweep_expired", "__alkstore_sweep_step", "__alkstore_take", "__alkstore_take_over",
-  "__alkstore_tell_stand_in", "__alkstore_trim_stream", "__alkstore_turn_state", "__alkstore_unclaimed",
-  "__alkstore_walk_batch", "alkstore_ack", "alkstore_ack_batch", "alkstore_ack_with_results", "alkstore_acquire_lock",
-  "alkstore_active_tenants", "alkstore_activity", "alkstore_add_children", "alkstore_backlog_history",
-  "alkstore_batches", "alkstore_cancel", "alkstore_cancel_batch", "alkstore_cancelled", "alkstore_check_in",
-  "alkstore_check_in_tasks", "alkstore_check_out", "alkstore_child_jobs", "alkstore_child_results", "alkstore_claim",
-  "alkstore_claim_job", "alkstore_claim_next", "alkstore_claim_stop", "alkstore_claim_with_capacity",
-  "alkstore_claim_with_key_prefetch", "alkstore_claimed", "alkstore_claimed_brief", "alkstore_claimed_json",
-  "alkstore_consumers", "alkstore_dead_job_details", "alkstore_dead_jobs", "alkstore_debounce", "alkstore_debounced",
-  "alkstore_deleted", "alkstore_discard", "alkstore_doctor", "alkstore_end_claims", "alkstore_enqueue_once",
-  "alkstore_enqueued_once", "alkstore_erase_tenant", "alkstore_events", "alkstore_extend_calendar", "alkstore_fail",
-  "alkstore_find_claims", "alkstore_finished_job_details", "alkstore_fire_schedules", "alkstore_fired",
-  "alkstore_heartbeat", "alkstore_idempotency_keys", "alkstore_job_history", "alkstore_jobs", "alkstore_lead_schedules",
+  "__alkstore_prunable", "__alkstore_prune", "__alkstore_prune_check_ins", "__alkstore_prune_inherited_limits",
+  "__alkstore_prune_keys", "__alkstore_prune_locks", "__alkstore_prune_oldest", "__alkstore_purge_range",
+  "__alkstore_purge_window", "__alkstore_queue_spans", "__alkstore_queues", "__alkstore_record_admitted",
+  "__alkstore_record_attempt", "__alkstore_record_skips", "__alkstore_record_tasks", "__alkstore_refuse_payload",
+  "__alkstore_rejoin_batch", "__alkstore_release", "__alkstore_remember_turn", "__alkstore_replace_job",
+  "__alkstore_rewind", "__alkstore_rewrite", "__alkstore_sample_backlog", "__alkstore_save_scan",
+  "__alkstore_save_schedule", "__alkstore_save_status", "__alkstore_scan_tenant", "__alkstore_scan_tenants",
+  "__alkstore_schedule_clocks", "__alkstore_schedule_failed", "__alkstore_schedule_set", "__alkstore_send_notice",
+  "__alkstore_set_claim_stop", "__alkstore_settle", "__alkstore_skip_until", "__alkstore_start_deleting",
+  "__alkstore_start_search", "__alkstore_store_limit", "__alkstore_store_payload", "__alkstore_sweep_expired",
+  "__alkstore_sweep_step", "__alkstore_take", "__alkstore_take_over", "__alkstore_tell_stand_in",
+  "__alkstore_trim_stream", "__alkstore_turn_state", "__alkstore_unclaimed", "__alkstore_walk_batch", "alkstore_ack",
+  "alkstore_ack_batch", "alkstore_ack_with_results", "alkstore_acquire_lock", "alkstore_active_tenants",
+  "alkstore_activity", "alkstore_add_children", "alkstore_backlog_history", "alkstore_batches", "alkstore_cancel",
+  "alkstore_cancel_batch", "alkstore_cancelled", "alkstore_check_in", "alkstore_check_in_tasks", "alkstore_check_out",
+  "alkstore_child_jobs", "alkstore_child_results", "alkstore_claim", "alkstore_claim_job", "alkstore_claim_next",
+  "alkstore_claim_stop", "alkstore_claim_with_capacity", "alkstore_claim_with_key_prefetch", "alkstore_claimed",
+  "alkstore_claimed_brief", "alkstore_claimed_json", "alkstore_consumers", "alkstore_dead_job_details",
+  "alkstore_dead_jobs", "alkstore_debounce", "alkstore_debounced", "alkstore_deleted", "alkstore_discard",
+  "alkstore_doctor", "alkstore_end_claims", "alkstore_enqueue_once", "alkstore_enqueued_once", "alkstore_erase_tenant",
+  "alkstore_events", "alkstore_extend_calendar", "alkstore_fail", "alkstore_find_claims",
+  "alkstore_finished_job_details", "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat",
+  "alkstore_idempotency_keys", "alkstore_job_history", "alkstore_jobs", "alkstore_lead_schedules",
   "alkstore_limit_usage", "alkstore_limits", "alkstore_live_job_details", "alkstore_locks", "alkstore_messages",
   "alkstore_next_due", "alkstore_notices", "alkstore_notify", "alkstore_parents", "alkstore_pause",
   "alkstore_pause_schedule", "alkstore_payload_limit", "alkstore_planned_runs", "alkstore_publish",
@@ -5779,22 +5683,21 @@ FROM json_each(
   "__alkstore_acquire_lock_call", "__alkstore_acquire_lock_check", "__alkstore_add_activity_call",
   "__alkstore_add_child_call", "__alkstore_add_children_call", "__alkstore_add_keys_call",
   "__alkstore_add_receipt_call", "__alkstore_add_stand_in_call", "__alkstore_add_task_period_call",
-  "__alkstore_admit_call", "__alkstore_admit_shared_call", "__alkstore_batch_gone", "__alkstore_batch_move_cancel",
-  "__alkstore_batch_move_enter", "__alkstore_batch_move_leave", "__alkstore_batch_move_trim",
-  "__alkstore_before_ack_call", "__alkstore_before_cancel_call", "__alkstore_bury_call", "__alkstore_bury_stand_in",
-  "__alkstore_cancel_batch_call", "__alkstore_cancel_batch_check", "__alkstore_cancel_call", "__alkstore_cancel_job",
-  "__alkstore_charge_limit_call", "__alkstore_check_calendar_call", "__alkstore_check_consumer_call",
-  "__alkstore_check_count_call", "__alkstore_check_histogram_call", "__alkstore_check_in_call",
-  "__alkstore_check_in_tasks_call", "__alkstore_check_interval_call", "__alkstore_check_keys_call",
-  "__alkstore_check_limit_call", "__alkstore_check_name_call", "__alkstore_check_option_call",
-  "__alkstore_check_options_call", "__alkstore_check_out_call", "__alkstore_check_outcome_call",
-  "__alkstore_check_owner_call", "__alkstore_check_payload_call", "__alkstore_check_public_name_call",
-  "__alkstore_check_request_call", "__alkstore_check_stream_name_call", "__alkstore_check_target_call",
-  "__alkstore_check_task_call", "__alkstore_child_jobs_delete_refused", "__alkstore_child_jobs_insert_refused",
-  "__alkstore_claim_call", "__alkstore_claim_check", "__alkstore_claim_fitting_call", "__alkstore_claim_job_call",
-  "__alkstore_claim_job_check", "__alkstore_claim_limited", "__alkstore_claim_next_check", "__alkstore_claim_pass_call",
-  "__alkstore_claim_share_call", "__alkstore_claim_shares_call", "__alkstore_claim_turns_call",
-  "__alkstore_claim_with_capacity_check", "__alkstore_claim_with_key_prefetch_check",
+  "__alkstore_batch_gone", "__alkstore_batch_move_cancel", "__alkstore_batch_move_enter", "__alkstore_batch_move_leave",
+  "__alkstore_batch_move_trim", "__alkstore_before_ack_call", "__alkstore_before_cancel_call", "__alkstore_bury_call",
+  "__alkstore_bury_stand_in", "__alkstore_cancel_batch_call", "__alkstore_cancel_batch_check", "__alkstore_cancel_call",
+  "__alkstore_cancel_job", "__alkstore_charge_limit_call", "__alkstore_check_calendar_call",
+  "__alkstore_check_consumer_call", "__alkstore_check_count_call", "__alkstore_check_histogram_call",
+  "__alkstore_check_in_call", "__alkstore_check_in_tasks_call", "__alkstore_check_interval_call",
+  "__alkstore_check_keys_call", "__alkstore_check_limit_call", "__alkstore_check_name_call",
+  "__alkstore_check_option_call", "__alkstore_check_options_call", "__alkstore_check_out_call",
+  "__alkstore_check_outcome_call", "__alkstore_check_owner_call", "__alkstore_check_payload_call",
+  "__alkstore_check_public_name_call", "__alkstore_check_request_call", "__alkstore_check_stream_name_call",
+  "__alkstore_check_target_call", "__alkstore_check_task_call", "__alkstore_child_jobs_delete_refused",
+  "__alkstore_child_jobs_insert_refused", "__alkstore_claim_check", "__alkstore_claim_fitting_call",
+  "__alkstore_claim_job_call", "__alkstore_claim_job_check", "__alkstore_claim_next_check",
+  "__alkstore_claim_pass_call", "__alkstore_claim_share_call", "__alkstore_claim_shares_call",
+  "__alkstore_claim_turns_call", "__alkstore_claim_with_capacity_check", "__alkstore_claim_with_key_prefetch_check",
   "__alkstore_consumers_delete_refused", "__alkstore_consumers_insert_refused", "__alkstore_consumers_update_refused",
   "__alkstore_count_deleted_call", "__alkstore_dead_job_details_delete_refused", "__alkstore_dead_jobs_delete_refused",
   "__alkstore_dead_jobs_update_refused", "__alkstore_debounce_call", "__alkstore_delete_batch_call",
@@ -5807,8 +5710,7 @@ FROM json_each(
   "__alkstore_erase_window_call", "__alkstore_extend_calendar_call", "__alkstore_fail_call",
   "__alkstore_fail_parent_call", "__alkstore_find_claims_call", "__alkstore_find_turns_call", "__alkstore_fire_call",
   "__alkstore_fire_if_retimed_call", "__alkstore_fire_latest_call", "__alkstore_fire_schedule_call",
-  "__alkstore_fire_schedules_call", "__alkstore_forget_attempt_call", "__alkstore_forget_batch_call",
-  "__alkstore_forget_child_call", "__alkstore_forget_event_call", "__alkstore_forget_status_call",
+  "__alkstore_fire_schedules_call", "__alkstore_forget_child_call", "__alkstore_forget_event_call",
   "__alkstore_free_task_name_call", "__alkstore_heartbeat_call", "__alkstore_idempotency_keys_delete",
   "__alkstore_inherit_limit_call", "__alkstore_job_history_delete_refused", "__alkstore_jobs_delete_refused",
   "__alkstore_jobs_insert_refused", "__alkstore_jobs_update_refused", "__alkstore_keep_status_call",
@@ -5819,10 +5721,11 @@ FROM json_each(
   "__alkstore_locks_update_refused", "__alkstore_mark_batch_call", "__alkstore_merge_limits_call",
   "__alkstore_merge_task_period_call", "__alkstore_merge_tasks_call", "__alkstore_move_call", "__alkstore_move_to_call",
   "__alkstore_move_turn_call", "__alkstore_notify_call", "__alkstore_offer_allowed_call", "__alkstore_offer_call",
-  "__alkstore_offer_limited", "__alkstore_offer_named", "__alkstore_offer_once_call", "__alkstore_open_batch_call",
+  "__alkstore_offer_limited", "__alkstore_offer_once_call", "__alkstore_offer_unnamed", "__alkstore_open_batch_call",
   "__alkstore_pause_call", "__alkstore_pause_schedule_call", "__alkstore_plan_call", "__alkstore_postpone_call",
-  "__alkstore_promote_call", "__alkstore_prune_check_ins_call", "__alkstore_prune_inherited_limits_call",
-  "__alkstore_prune_keys_call", "__alkstore_prune_locks_call", "__alkstore_publish_call",
+  "__alkstore_promote_call", "__alkstore_prune_attempt", "__alkstore_prune_batch", "__alkstore_prune_check_ins_call",
+  "__alkstore_prune_dead", "__alkstore_prune_inherited_limits_call", "__alkstore_prune_keys_call",
+  "__alkstore_prune_locks_call", "__alkstore_prune_oldest_call", "__alkstore_prune_status", "__alkstore_publish_call",
   "__alkstore_purge_history_call", "__alkstore_purge_range_call", "__alkstore_purge_window_call",
   "__alkstore_queue_settings_delete_refused", "__alkstore_queue_settings_insert_refused",
   "__alkstore_queue_settings_update_refused", "__alkstore_queue_stats_update_refused",
@@ -5897,16 +5800,16 @@ GROUP BY queue, condition;
 CREATE VIEW IF NOT EXISTS __alkstore_doctor_live_jobs(severity, finding, subject, since, detail, remedy) AS
 WITH
 work AS MATERIALIZED (SELECT * FROM __alkstore_doctor_job_groups),
-held AS MATERIALIZED (SELECT queue, shared FROM __alkstore_held_queues),
+held AS MATERIALIZED (SELECT queue, shared, is_used_up FROM __alkstore_held_queues),
 marked_work AS (
   SELECT
-    queue, base, condition, worker_id, jobs, since, queue IN (SELECT queue FROM held) AS is_held,
+    queue, base, condition, worker_id, jobs, since, (SELECT max(is_used_up) FROM held h WHERE h.queue = w.queue) AS is_used_up,
     (SELECT max(shared) FROM held h WHERE h.queue = w.base AND w.queue <> w.base || '/tenant=__alkstore_notices') AS is_sharing
   FROM work w
 ),
 command AS NOT MATERIALIZED (
   SELECT queue, iif(
-    (SELECT substr(coalesce(j.payload, p.payload), 1, 1000) GLOB '{*"task":*'
+    (SELECT replace(substr(coalesce(j.payload, p.payload), 1, 1000), ' ', '') GLOB '{*"task":*'
      FROM __alkstore_job_2 j LEFT JOIN __alkstore_payload p USING (id) WHERE j.id = w.job_id),
     'alkstore worker MODULE:' || 'APP  (in Django: manage.py alkstore_worker)',
     iif(has_tenants, 'alkstore work --tenants %command', 'alkstore work %command')) AS line
@@ -5914,13 +5817,14 @@ command AS NOT MATERIALIZED (
 ),
 backlog AS (
   SELECT
-    queue, coalesce(paused, base) AS base, since, jobs,
+    queue, coalesce(paused, base) AS base, since, jobs, is_sharing,
     CASE
       WHEN paused IS NOT NULL THEN 'paused'
       WHEN queue IN (SELECT queue FROM __alkstore_paused_queue) THEN 'paused tenant'
+      WHEN is_used_up AND queue <> base THEN 'held by limit tenant'
       WHEN is_sharing THEN 'held by limit shared'
       WHEN NOT is_sharing THEN 'held by limit'
-      WHEN is_held THEN 'held by limit tenant'
+      WHEN is_used_up NOTNULL THEN 'held by limit tenant'
       WHEN base IN (SELECT base FROM work WHERE condition = 'processing')
         OR base IN (SELECT queue FROM alkstore_workers) OR queue IN (SELECT queue FROM alkstore_workers) THEN 'falls behind'
       ELSE 'no worker'
@@ -5936,15 +5840,15 @@ flood AS (
       state = 'falls behind' AND queue NOT IN (base, base || '/tenant=__alkstore_notices') AND jobs >= max(100, 0.75 * total)
         AND since < (SELECT now FROM __alkstore_clock) - 300 AS floods
     FROM (
-      SELECT queue, base, state, min(since) AS since, sum(jobs) AS jobs, sum(sum(jobs)) OVER (PARTITION BY base, state) AS total
+      SELECT queue, base, state, is_sharing, min(since) AS since, sum(jobs) AS jobs, sum(sum(jobs)) OVER (PARTITION BY base, state) AS total
       FROM backlog GROUP BY queue))
 ),
 behind AS MATERIALIZED (
-  SELECT subject AS queue, base, min(since) AS since, jobs, total, has_tenants, state = 'held by limit shared' AS shared,
+  SELECT subject AS queue, base, min(since) AS since, jobs, total, has_tenants, is_sharing, state = 'held by limit shared' AS shared,
     iif(floods, 'flooding tenant', replace(replace(state, ' tenant', ''), ' shared', '')) AS finding
   FROM (
     SELECT
-      base, state, iif(floods OR state IN ('paused tenant', 'held by limit tenant'), queue, base) AS subject, floods, total,
+      base, state, iif(floods OR state IN ('paused tenant', 'held by limit tenant'), queue, base) AS subject, floods, total, is_sharing,
       min(since) AS since, sum(jobs) AS jobs, max(queue <> base) AS has_tenants
     FROM flood WHERE floods OR NOT is_flooded GROUP BY 1, 2, 3)
   GROUP BY base, state
@@ -5971,11 +5875,13 @@ SELECT
     || ' ready to run' || iif(finding = 'flooding tenant' AND rate, ', within its limit of ' || rate || ' per ' || per_s || ' s', '')
     || iif(finding IN ('falls behind', 'flooding tenant') AND longest_job,
       '; all handlers (--concurrency) are busy, and job ' || longest_job || ' has run the longest, for '
-        || iif(now - claimed_at < 120, (now - claimed_at) || ' seconds', ((now - claimed_at) / 60) || ' minutes'), '')
+        || iif(now - claimed_at < 120, (now - claimed_at) || iif(now - claimed_at = 1, ' second', ' seconds'),
+          ((now - claimed_at) / 60) || ' minutes'), '')
     || coalesce((
       SELECT '; job ' || job_id || ' has run the longest, for ' || ((now - since) / 60) || ' minutes' FROM work w
       WHERE finding = 'held by limit' AND concurrency AND behind.queue IN (queue, base) AND condition = 'processing' AND now - since >= 120
-      ORDER BY since, job_id), ''),
+      ORDER BY since, job_id), '')
+    || iif(finding = 'held by limit' AND queue <> base AND is_sharing NOTNULL, '; the queue''s limit also holds this tenant', ''),
   CASE finding
     WHEN 'no worker' THEN '-- start a worker:  ' || (SELECT m.line FROM command m WHERE m.queue = behind.queue)
     WHEN 'paused' THEN 'INSERT INTO alkstore_resume(queue) VALUES (%quoted);'
@@ -6032,7 +5938,7 @@ SELECT
     '-- start a worker, which will claim these jobs again:  ' || (SELECT m.line FROM command m WHERE m.queue = lost.queue))
 FROM (
   SELECT
-    base AS queue, worker_id, sum(jobs) AS jobs, min(since) AS since, sum(NOT is_held AND is_sharing IS NULL) AS unheld,
+    base AS queue, worker_id, sum(jobs) AS jobs, min(since) AS since, sum(is_used_up IS NULL AND is_sharing IS NULL) AS unheld,
     sum(is_sharing IS NOT 1) AS unshared, sum(w.queue <> base) AS of_tenants
   FROM marked_work w WHERE condition = 'lapsed' GROUP BY base, worker_id ORDER BY base, worker_id) lost
 GROUP BY queue
@@ -6072,9 +5978,9 @@ errors AS (
   GROUP BY base, line
 ),
 dead AS MATERIALIZED (
-  SELECT base, total, min(substr(line, 1, 100)) AS error, max(substr(line, 1, 100)) AS other_error, sum(jobs) AS jobs
-  FROM errors
-  GROUP BY base, (SELECT g.error_group FROM __alkstore_jobs_by_error g WHERE g.job_id = errors.job_id)
+  SELECT base, total, min(substr(line, 1, 100)) AS error, max(substr(line, 1, 100)) AS other_error, sum(jobs) AS jobs,
+    (SELECT error_group FROM __alkstore_jobs_by_error WHERE job_id = errors.job_id) AS masked
+  FROM errors GROUP BY base, masked
 ),
 needs_children AS (
   SELECT substr(parent.queue, 1, instr(parent.queue || '/tenant=', '/tenant=') - 1) AS base
@@ -6084,7 +5990,7 @@ needs_children AS (
 SELECT
   'warning', 'dead letters', base, NULL,
   total || iif(total = 1, ' dead job,', ' dead jobs, ' || iif(sum(jobs) < total, 'about ', '') || (max(jobs) * total / sum(jobs)))
-    || iif(error = other_error, ' with the error: ', ' with an error like: ') || error,
+    || iif(error = other_error, ' with the error: ' || error, ' with an error like: ' || substr(masked, 1, 100)),
   'SELECT job_id, substr(last_error, 1, instr(last_error || char(10), char(10)) - 1) AS error '
     || 'FROM alkstore_dead_job_details WHERE queue = %quoted;' || iif(base IN needs_children,
       '  -- some have dead children in other queues; retry those first, or all dead jobs together:  alkstore revive --all-queues --all',
@@ -6114,39 +6020,19 @@ FROM (
 GROUP BY base;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS __alkstore_doctor_history(severity, finding, subject, since, detail, remedy) AS
-WITH
-recorded(queue) AS (
-  SELECT min(queue) FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
+WITH RECURSIVE recorded(name) AS (
+  SELECT ''
   UNION ALL
-  SELECT (SELECT min(a.queue) FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_prune WHERE a.queue > r.queue)
-  FROM recorded r WHERE r.queue IS NOT NULL
-),
-ended(queue) AS (
-  SELECT min(queue) FROM __alkstore_ended_batch
-  UNION ALL
-  SELECT (SELECT min(b.queue) FROM __alkstore_ended_batch b WHERE b.queue > e.queue) FROM ended e WHERE e.queue IS NOT NULL
-),
-kept(queue) AS (
-  SELECT min(queue) FROM __alkstore_status INDEXED BY __alkstore_status_prune WHERE prune_at IS NOT NULL
-  UNION ALL
-  SELECT (SELECT min(queue) FROM __alkstore_status INDEXED BY __alkstore_status_prune WHERE prune_at IS NOT NULL AND queue > r.queue)
-  FROM kept r WHERE r.queue IS NOT NULL
+  SELECT (SELECT queue FROM __alkstore_history_records WHERE queue > name ORDER BY queue LIMIT 1) FROM recorded WHERE name IS NOT NULL
 )
 SELECT
   'warning', 'unpruned history', queue, since, 'past its retention period: nothing is deleting the history of this queue',
   '<sweep>  -- then sweep the queue regularly'
 FROM (
   SELECT
-    iif(queue GLOB '__alkstore_outbox_*', queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1)) AS queue,
-    min(since) AS since
-  FROM (
-    SELECT queue, (SELECT min(a.prune_at) FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_prune WHERE a.queue = r.queue) AS since
-    FROM recorded r
-    UNION ALL
-    SELECT queue, (SELECT min(b.prune_at) FROM __alkstore_ended_batch b WHERE b.queue = e.queue) FROM ended e
-    UNION ALL
-    SELECT queue, (SELECT min(prune_at) FROM __alkstore_status INDEXED BY __alkstore_status_prune WHERE prune_at IS NOT NULL AND queue = r.queue)
-    FROM kept r)
+    iif(name GLOB '__alkstore_outbox_*', name, substr(name, 1, instr(name || '/tenant=', '/tenant=') - 1)) AS queue,
+    min((SELECT prune_at FROM __alkstore_history_records WHERE queue = name ORDER BY prune_at LIMIT 1)) AS since
+  FROM recorded
   GROUP BY 1), __alkstore_clock
 WHERE since < now - 600;
 --> statement-breakpoint
@@ -6154,7 +6040,7 @@ CREATE VIEW IF NOT EXISTS __alkstore_doctor_batches(severity, finding, subject, 
 SELECT
   'notice', 'long batch', queue, created_at,
   'waiting: job ' || id || ' waits for ' || iif(children = 1, '', children || ' children, including ') || 'job ' || child_id
-    || ', which is ' || (SELECT j.condition FROM alkstore_jobs j WHERE j.job_id = child_id),
+    || ', which is ' || (SELECT condition FROM alkstore_jobs WHERE job_id = child_id),
   'SELECT j.* FROM alkstore_child_jobs c JOIN alkstore_jobs j USING (job_id) WHERE c.parent_id = ' || id
     || ' AND c.outcome IS NULL LIMIT 100;'
 FROM (
@@ -6197,13 +6083,17 @@ UNION ALL
 SELECT
   'warning', 'silent worker', worker_id, NULL,
   'one process with this ID checks in, but another has stopped sending heartbeats for ' || n || iif(n = 1, ' job', ' jobs'),
-  'SELECT * FROM alkstore_jobs WHERE worker_id = %quoted;  -- if that process is dead, run alkstore end-claims'
+  'SELECT * FROM alkstore_jobs WHERE worker_id = %quoted;  -- if that process is dead: '
+    || 'INSERT INTO alkstore_end_claims(queue, worker_id, job_id) SELECT queue, worker_id, job_id FROM alkstore_jobs'
+    || ' WHERE (job_id, attempts) IN (VALUES ' || missed || ');'
 FROM (
-  SELECT
-    worker_id, count(*) AS held,
-    sum(claim_expires_at - now BETWEEN 46 AND visibility_timeout_s / 2 - 1 AND now - claimed_at > visibility_timeout_s / 2) AS n
-  FROM __alkstore_clock CROSS JOIN __alkstore_job_2
-  WHERE (SELECT max(seen_at) FROM __alkstore_worker) >= now - 30 AND ready = 0 AND claim_expires_at >= now AND +id > 0
+  SELECT worker_id, count(*) AS held, count(missed) AS n, group_concat(missed, ', ') AS missed
+  FROM (
+    SELECT worker_id, CASE
+      WHEN claim_expires_at - now BETWEEN 46 AND visibility_timeout_s / 2 - 1 AND now - claimed_at > visibility_timeout_s / 2
+      THEN printf('(%d, %d)', id, attempts) END AS missed
+    FROM __alkstore_clock CROSS JOIN __alkstore_job_2
+    WHERE (SELECT max(seen_at) FROM __alkstore_worker) >= now - 30 AND ready = 0 AND claim_expires_at >= now AND +id > 0)
   GROUP BY 1) c
 WHERE n > 0 AND held > (SELECT sum(busy) FROM alkstore_workers WHERE worker_id = c.worker_id)
 UNION ALL
