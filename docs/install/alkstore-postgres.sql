@@ -701,7 +701,7 @@ END $$;
 -- replaced_objects.sql to drop.
 DO $$
 BEGIN
-  IF to_regprocedure('alkstore._may_prefetch_slots(text)') IS NOT NULL THEN
+  IF EXISTS (SELECT FROM pg_catalog.pg_proc p WHERE p.pronamespace = to_regnamespace('@alkstore@') AND p.proname = '_may_prefetch_slots') THEN
     ALTER FUNCTION @alkstore@._may_prefetch_slots(text) RENAME TO _old__may_prefetch_slots;
   END IF;
 END $$;
