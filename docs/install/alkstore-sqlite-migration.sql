@@ -6534,11 +6534,11 @@ WHERE v.version GLOB '0.1[12].*' AND EXISTS (SELECT 1 FROM main.__alkstore_queue
 INSERT OR IGNORE INTO main.__alkstore_key (id)
 SELECT n.id FROM main.alkstore_version v CROSS JOIN main.__alkstore_notice n WHERE v.version GLOB '0.1[12].*';
 --> statement-breakpoint
-CREATE TABLE __alkstore_old_parent AS
+CREATE TABLE IF NOT EXISTS __alkstore_old_parent AS
 SELECT parent_id AS id, count(*) AS total FROM main.__alkstore_child
 GROUP BY parent_id LIMIT iif(EXISTS (SELECT 1 FROM main.__alkstore_batch), 0, -1);
 --> statement-breakpoint
-INSERT INTO main.__alkstore_batch (id, queue, parent_id, created_at, total)
+INSERT OR IGNORE INTO main.__alkstore_batch (id, queue, parent_id, created_at, total)
 SELECT
   p.id, coalesce(j.queue, d.queue), (SELECT c.parent_id FROM main.__alkstore_child c WHERE c.id = p.id),
   coalesce(j.created_at, d.created_at), p.total
@@ -6582,7 +6582,7 @@ CREATE INDEX IF NOT EXISTS __alkstore_idempotency_key_2_prune ON __alkstore_idem
 --> statement-breakpoint
 CREATE INDEX IF NOT EXISTS __alkstore_idempotency_key_2_lookup ON __alkstore_idempotency_key_2 (key, tenant);
 --> statement-breakpoint
-CREATE TABLE __alkstore_old_timer AS
+CREATE TABLE IF NOT EXISTS __alkstore_old_timer AS
 SELECT name, next_run_at, payload AS task, payload -> 'options' AS options, payload ->> 'periodic' NOT GLOB '@*' AS is_daily
 FROM main.__alkstore_schedule_2
 WHERE max_attempts = 25 AND payload GLOB '{"periodic":*"job":*"options":*' AND name NOT IN (SELECT name FROM main.alkstore_schedule_details);
@@ -6603,7 +6603,7 @@ FROM main.__alkstore_old_timer t WHERE t.name = s.name;
 --> statement-breakpoint
 DROP TABLE main.__alkstore_old_timer;
 --> statement-breakpoint
-CREATE TABLE __alkstore_old_timer AS
+CREATE TABLE IF NOT EXISTS __alkstore_old_run AS
 SELECT j.id, j.queue, j.is_dead, j.run_at, j.payload -> 'options' AS options,
   (SELECT k.unique_key FROM main.__alkstore_key k WHERE k.id = j.id) AS unique_key, iif(
   j.payload ->> 'periodic' GLOB '@*', j.payload -> 'job',
@@ -6616,9 +6616,9 @@ WHERE v.version GLOB '0.*' AND CAST(substr(v.version, 3) AS INTEGER) BETWEEN 7 A
   AND EXISTS (SELECT 1 FROM main.__alkstore_schedule_2 s WHERE s.payload GLOB '{"periodic":*')
   AND j.max_attempts = 25 AND j.payload GLOB '{"periodic":*"job":*"options":*';
 --> statement-breakpoint
-INSERT INTO main.alkstore_set_payload (queue, job_id, payload) SELECT queue, id, payload FROM main.__alkstore_old_timer WHERE is_dead;
+INSERT INTO main.alkstore_set_payload (queue, job_id, payload) SELECT queue, id, payload FROM main.__alkstore_old_run WHERE is_dead;
 --> statement-breakpoint
-INSERT INTO main.alkstore_cancel (queue, job_id) SELECT queue, id FROM main.__alkstore_old_timer WHERE NOT is_dead;
+INSERT INTO main.alkstore_cancel (queue, job_id) SELECT queue, id FROM main.__alkstore_old_run WHERE NOT is_dead;
 --> statement-breakpoint
 INSERT INTO main.alkstore_enqueue (
   queue, payload, run_at, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s,
@@ -6627,12 +6627,12 @@ SELECT
   queue, payload, iif(options ->> 'serial_key' IS NULL, run_at, NULL), options ->> 'priority', (options ->> 'expires_s') - (now - run_at),
   options ->> 'max_attempts', options ->> 'visibility_timeout_s', options ->> 'backoff_base_s', options ->> 'dead_letter_retention_s',
   coalesce(options ->> 'unique_key', unique_key), options ->> 'serial_key'
-FROM main.__alkstore_old_timer, main.__alkstore_clock
+FROM main.__alkstore_old_run, main.__alkstore_clock
 WHERE NOT is_dead AND (options ->> 'expires_s' <= now - run_at) IS NOT 1 ORDER BY id;
 --> statement-breakpoint
-DROP TABLE main.__alkstore_old_timer;
+DROP TABLE main.__alkstore_old_run;
 --> statement-breakpoint
-CREATE TABLE __alkstore_old_limit AS
+CREATE TABLE IF NOT EXISTS __alkstore_old_limit AS
 SELECT
   l.queue, l.concurrency, l.rate, l.per_s, s.queue IS NOT NULL AS has_shared,
   max(coalesce((l.next_tick + l.rate - 1) / l.rate, 0), coalesce((s.next_tick + s.rate - 1) / s.rate, 0)) AS opens_at

@@ -1,10 +1,10 @@
 -- Upgrade step from 0.11.0 to 0.13.0, which had no __alkstore_batch. It also rebuilds that table after data loss. If the table has
 -- rows, no children are read. Acked children have left no row, so they are not counted.
-CREATE TABLE __alkstore_old_parent AS
+CREATE TABLE IF NOT EXISTS __alkstore_old_parent AS
 SELECT parent_id AS id, count(*) AS total FROM main.__alkstore_child
 GROUP BY parent_id LIMIT iif(EXISTS (SELECT 1 FROM main.__alkstore_batch), 0, -1);
 
-INSERT INTO main.__alkstore_batch (id, queue, parent_id, created_at, total)
+INSERT OR IGNORE INTO main.__alkstore_batch (id, queue, parent_id, created_at, total)
 SELECT
   p.id, coalesce(j.queue, d.queue), (SELECT c.parent_id FROM main.__alkstore_child c WHERE c.id = p.id),
   coalesce(j.created_at, d.created_at), p.total

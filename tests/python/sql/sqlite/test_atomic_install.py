@@ -28,6 +28,11 @@ INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 1
 """
 # Failure points, dense at both ends, where the installer checks, moves rows and writes the version.
 POSITIONS = [*range(1, 20, 3), *range(20, len(STATEMENTS), 70), *range(-22, 0, 2), -1]
+# And after each statement that saves rows in a table which a later statement drops.
+POSITIONS += [
+    n + 1 for n, sql in enumerate(STATEMENTS) if re.search(r"CREATE TABLE [\w ]+ AS\s", sql)
+]
+POSITIONS = list(dict.fromkeys(position % len(STATEMENTS) for position in POSITIONS))
 
 
 def one_by_one(connection, script):
