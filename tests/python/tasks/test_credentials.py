@@ -259,12 +259,12 @@ def test_refused_logins_are_unhealthy_but_an_outage_is_not(project, login):
 
     login.rotate(publish=False)
     until(lambda: get("/healthz") == refused)
+    until(lambda: "password authentication failed" in worker.log)  # errors are throttled
     login.server.stop()
     try:
         until(lambda: (get("/healthz")[0], get("/readyz")[0]) == (200, 503))
     finally:
         login.server.start()
-    assert "password authentication failed" in worker.log
     assert "hunter" not in worker.log
 
 
