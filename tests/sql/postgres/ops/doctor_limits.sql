@@ -1,6 +1,6 @@
 -- What doctor reports for queues with a limit.
 BEGIN;
-SELECT plan(14);
+SELECT plan(15);
 \ir ../clock.sql
 \ir ../_effects.sql
 
@@ -154,6 +154,19 @@ SELECT is(
   pg_temp.lines($$ SELECT detail FROM alkstore.doctor WHERE finding = 'held by limit' $$),
   ARRAY['5 minutes held by its limit of 1 per minute: 1 job is ready to run; the queue''s limit also holds this tenant (tenant a)'],
   '[doctor] held by limit: the queue''s limit is not advised for a tenant that has used up its own');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q/tenant=a', '1');
+SELECT alkstore.enqueue('q/tenant=b', '2');
+SELECT pg_temp.advance(301);
+SELECT alkstore.set_limit('q', concurrency => 1);
+SELECT alkstore.set_limit('q/tenant=a', concurrency => 2);
+SELECT alkstore.claim('q/tenant=b', 'w');
+SELECT alkstore.check_in('w', 'q', 4, busy => 1);
+SELECT is(
+  pg_temp.lines($$ SELECT detail FROM alkstore.doctor WHERE finding = 'held by limit' $$),
+  ARRAY['5 minutes held by its limit of 1 at once: 1 job is ready to run'],
+  '[doctor] held by limit: the queue''s limit is named for a tenant whose own has a free slot');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue_batch('q', '[1,2]');

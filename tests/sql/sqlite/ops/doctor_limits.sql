@@ -122,6 +122,15 @@ INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q/tenant=a', 'w'), ('q/ten
 SELECT detail FROM alkstore_doctor WHERE finding = 'held by limit';
 --> 5 minutes held by its limit of 1 per minute: 1 job is ready to run; the queue's limit also holds this tenant (tenant a)
 
+-- [doctor] held by limit: the queue's limit is named for a tenant whose own has a free slot
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=a', '1'), ('q/tenant=b', '2');
+UPDATE test_clock SET now = now + 301;
+INSERT INTO alkstore_set_limit(queue, concurrency) VALUES ('q', 1), ('q/tenant=a', 2);
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q/tenant=b', 'w');
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'q', 4, 1);
+SELECT detail FROM alkstore_doctor WHERE finding = 'held by limit';
+--> 5 minutes held by its limit of 1 at once: 1 job is ready to run
+
 -- [doctor] falls behind: a run time of one second is singular
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '2');
 UPDATE test_clock SET now = now + 60;
