@@ -14,7 +14,7 @@ from alkstore._engines.installers import parse_version
 from tests.harness.features import data_preserved, use_every_feature
 from tests.harness.releases import FORMATS, installer, releases
 from tests.python.helpers.clock import START, Clock
-from tests.python.helpers.releases import run_release
+from tests.python.helpers.releases import run_release, tiered
 from tests.python.helpers.workers import execute
 from tools.lint.upgrade_steps import stored_objects
 
@@ -95,8 +95,10 @@ def days(count):
     return [START.date() + timedelta(days=n) for n in range(1, count + 1)]
 
 
-@pytest.mark.parametrize("release", since("0.7.0"))
-@pytest.mark.sampled
+WITH_TASKS = since("0.7.0")
+
+
+@pytest.mark.parametrize("release", tiered(WITH_TASKS, (WITH_TASKS[0], WITH_TASKS[-1])))
 def test_jobs_schedules_and_notices_run_once_after_an_upgrade(shop, release):
     clock = declare_tasks(release, shop)
     run_release(release, "shop.py")
