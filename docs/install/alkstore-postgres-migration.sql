@@ -1,4 +1,4 @@
--- Installs alkstore 0.35.0 on PostgreSQL, or upgrades an earlier version.
+-- Installs alkstore 0.36.0 on PostgreSQL, or upgrades an earlier version.
 DO E'
 DECLARE
   parts text[] := ARRAY[\x24alkstore_body\x24
@@ -19,7 +19,7 @@ DECLARE
 --   every 100 ms, for up to 60 seconds.
 DO \x24\x24
 DECLARE
-  new_version text := ''0.35.0'';
+  new_version text := ''0.36.0'';
   version text;
   stranger regrole;
   has_lock boolean := false;
@@ -1306,7 +1306,7 @@ END \x24\x24;
 -- Locks: none.
 CREATE OR REPLACE FUNCTION @alkstore@.version() RETURNS text
 LANGUAGE sql IMMUTABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
-AS \x24\x24 SELECT ''0.35.0'' \x24\x24;
+AS \x24\x24 SELECT ''0.36.0'' \x24\x24;
 COMMENT ON FUNCTION @alkstore@.version() IS
 ''Returns the version of the installed alkstore schema, as text.
 
@@ -14053,7 +14053,7 @@ SELECT
 FROM (TABLE @alkstore@._expected_objects EXCEPT ALL TABLE found) e
 GROUP BY e.kind;
 -- Read by core/installed.sql if the function version has been dropped.
-COMMENT ON VIEW @alkstore@._doctor_objects IS ''0.35.0'';
+COMMENT ON VIEW @alkstore@._doctor_objects IS ''0.36.0'';
 
 -- The findings about schedules, for ../doctor.sql. There can be thousands of schedules, so each check lists only the first 20, by
 -- severity and name. The last of them has the number of the others.

@@ -1,4 +1,4 @@
--- alkstore 0.35.0 for PostgreSQL (14 or later), in one file. Run it with any client.
+-- alkstore 0.36.0 for PostgreSQL (14 or later), in one file. Run it with any client.
 -- It installs into the schema alkstore. To use another schema, first run:  SET alkstore.schema = 'jobs';
 -- It also upgrades an earlier release, without stopping workers. The script is atomic, and concurrent runs are safe. Running it
 -- again only recreates missing objects.
@@ -22,7 +22,7 @@ DECLARE
 --   every 100 ms, for up to 60 seconds.
 DO $$
 DECLARE
-  new_version text := '0.35.0';
+  new_version text := '0.36.0';
   version text;
   stranger regrole;
   has_lock boolean := false;
@@ -1309,7 +1309,7 @@ END $$;
 -- Locks: none.
 CREATE OR REPLACE FUNCTION @alkstore@.version() RETURNS text
 LANGUAGE sql IMMUTABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
-AS $$ SELECT '0.35.0' $$;
+AS $$ SELECT '0.36.0' $$;
 COMMENT ON FUNCTION @alkstore@.version() IS
 'Returns the version of the installed alkstore schema, as text.
 
@@ -14056,7 +14056,7 @@ SELECT
 FROM (TABLE @alkstore@._expected_objects EXCEPT ALL TABLE found) e
 GROUP BY e.kind;
 -- Read by core/installed.sql if the function version has been dropped.
-COMMENT ON VIEW @alkstore@._doctor_objects IS '0.35.0';
+COMMENT ON VIEW @alkstore@._doctor_objects IS '0.36.0';
 
 -- The findings about schedules, for ../doctor.sql. There can be thousands of schedules, so each check lists only the first 20, by
 -- severity and name. The last of them has the number of the others.

@@ -1,4 +1,4 @@
--- Installs alkstore 0.35.0 on SQLite, or upgrades an earlier version.
+-- Installs alkstore 0.36.0 on SQLite, or upgrades an earlier version.
 SAVEPOINT alkstore_install;
 --> statement-breakpoint
 CREATE TABLE IF NOT EXISTS __alkstore_install_error (reason TEXT NOT NULL);
@@ -29,7 +29,7 @@ FROM (
     new_version, '[' || replace(new_version, '.', ',') || ']' AS n
   FROM (
     -- Read from the view's text, because a query on a view that does not exist would fail.
-    SELECT substr(rest, 1, instr(rest, '''') - 1) AS version, '0.35.0' AS new_version
+    SELECT substr(rest, 1, instr(rest, '''') - 1) AS version, '0.36.0' AS new_version
     FROM (SELECT substr(sql, instr(sql, '''') + 1) AS rest FROM sqlite_schema WHERE name = 'alkstore_version')))
 WHERE (f ->> 0, f ->> 1, f ->> 2) > (n ->> 0, n ->> 1, n ->> 2);
 --> statement-breakpoint
@@ -6742,7 +6742,7 @@ SAVEPOINT alkstore;
 --> statement-breakpoint
 DROP VIEW main.alkstore_version;
 --> statement-breakpoint
-CREATE VIEW alkstore_version(version) AS SELECT '0.35.0';
+CREATE VIEW alkstore_version(version) AS SELECT '0.36.0';
 --> statement-breakpoint
 CREATE TABLE IF NOT EXISTS __alkstore_install_error AS SELECT 'lost' AS reason;
 --> statement-breakpoint

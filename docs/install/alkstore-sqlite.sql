@@ -1,4 +1,4 @@
--- alkstore 0.35.0 for SQLite (3.38 or later), in one file.
+-- alkstore 0.36.0 for SQLite (3.38 or later), in one file.
 -- In the sqlite3 shell, run `.timeout 10000` first to wait for other writers.
 --
 -- alkstore is a durable job queue made of tables, views and triggers. It has no daemon and no timer: all work happens inside
@@ -93,7 +93,7 @@ FROM (
     new_version, '[' || replace(new_version, '.', ',') || ']' AS n
   FROM (
     -- Read from the view's text, because a query on a view that does not exist would fail.
-    SELECT substr(rest, 1, instr(rest, '''') - 1) AS version, '0.35.0' AS new_version
+    SELECT substr(rest, 1, instr(rest, '''') - 1) AS version, '0.36.0' AS new_version
     FROM (SELECT substr(sql, instr(sql, '''') + 1) AS rest FROM sqlite_schema WHERE name = 'alkstore_version')))
 WHERE (f ->> 0, f ->> 1, f ->> 2) > (n ->> 0, n ->> 1, n ->> 2);
 
@@ -8900,7 +8900,7 @@ SAVEPOINT alkstore;
 -- Example:
 --   SELECT version FROM alkstore_version;
 DROP VIEW main.alkstore_version;
-CREATE VIEW alkstore_version(version) AS SELECT '0.35.0';
+CREATE VIEW alkstore_version(version) AS SELECT '0.36.0';
 
 -- Roll back everything if the sqlite3 shell has continued after an error. There are three cases: a check recorded a reason, the
 -- error ended the transaction (the error table is then gone, and is recreated with a row), or an object is missing. Copying the
