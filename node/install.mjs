@@ -1,16 +1,16 @@
 // Installs or upgrades the schema, by running the package's migration file.
 
 import { readFile } from "node:fs/promises";
-import { checkNames, DEFAULT_SCHEMA } from "./options.mjs";
-import { loadDriver } from "./postgres-pool.mjs";
-import { openSqlite, postgresSettingsOf } from "./target.mjs";
+import { checkNames, DEFAULT_SCHEMA } from "./common/options.mjs";
+import { loadDriver } from "./database/postgres-pool.mjs";
+import { openSqlite, postgresSettingsOf } from "./database/target.mjs";
 
-/** @param {import("./client.mjs").Engine} engine */
+/** @param {import("./client/client.mjs").Engine} engine */
 const readMigration = (engine) => readFile(new URL(`./sql/alkstore-${engine}-migration.sql`, import.meta.url), "utf8");
 
 /**
  * Installs the schema, or upgrades it and keeps its jobs. A later version stays as it is. Several processes may call this at once.
- * @param {import("./target.mjs").Target} target As for `work`.
+ * @param {import("./database/target.mjs").Target} target As for `work`.
  * @param {{ schema?: string | undefined }} [options]
  * @returns {Promise<void>}
  */
@@ -20,7 +20,7 @@ export async function install(target, options = {}) {
   else await installOnPostgres(postgresSettingsOf(target), options.schema ?? DEFAULT_SCHEMA);
 }
 
-/** @param {import("./target.mjs").PostgresSettings} settings @param {string} schema */
+/** @param {import("./database/target.mjs").PostgresSettings} settings @param {string} schema */
 async function installOnPostgres(settings, schema) {
   const [pg, migration] = await Promise.all([loadDriver(), readMigration("postgres")]);
   const pool = new pg.Pool({ ...settings, query_timeout: 0 }).on("error", () => {}); // An upgrade can take long.
@@ -32,7 +32,7 @@ async function installOnPostgres(settings, schema) {
   }
 }
 
-/** @param {import("./target.mjs").OpenSqlite} open */
+/** @param {import("./database/target.mjs").OpenSqlite} open */
 async function installOnSqlite(open) {
   const migration = await readMigration("sqlite");
   const file = await openSqlite(open);

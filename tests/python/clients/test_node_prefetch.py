@@ -124,7 +124,7 @@ def test_prefetched_payloads_are_limited(run_node, webhooks):
     webhooks.enqueue_batch(range(100))
     webhooks.enqueue_batch(["x" * 4_000_000] * 20)
     code = """
-        import { Executor } from "./node_modules/alkstore/executor.mjs";
+        import { Executor } from "./node_modules/alkstore/worker/executor.mjs";
         const { accept } = Executor.prototype;
         let [handled, peak] = [0, 0];
         Executor.prototype.accept = function (delivery) {

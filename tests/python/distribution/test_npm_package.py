@@ -181,7 +181,7 @@ def running(code: str, project: Path) -> Iterator[subprocess.Popen[str]]:
 
 
 def test_the_tarball_has_the_worker_its_types_and_the_migrations(tarball: Path, dist: Path) -> None:
-    modules = {file.name: file for file in SOURCES.glob("*.mjs")}
+    modules = {str(file.relative_to(SOURCES)): file for file in SOURCES.rglob("*.mjs")}
     sources = modules | {f"sql/{file.name}": file for file in dist.glob("*-migration.sql")}
     sources |= {"LICENSE": ROOT / "LICENSE", "README.md": SOURCES / "README.md"}
     with tarfile.open(tarball) as archive:

@@ -21,7 +21,7 @@ export class Cooldown {
     this.#log = log;
   }
 
-  /** @param {import("./database.mjs").Claimed} claimed @param {number} n How many jobs the claim asked for. */
+  /** @param {import("../database/database.mjs").Claimed} claimed @param {number} n How many jobs the claim asked for. */
   record({ jobs, stoppedBy, cost }, n) {
     const now = performance.now();
     this.#endsAt = 0;

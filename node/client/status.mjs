@@ -1,10 +1,10 @@
 // Cancels a job or reads its status, on the application's own connection.
 
 import { inspect } from "node:util";
+import { fromJson } from "../common/json.mjs";
+import { checkNames, checkText, DEFAULT_SCHEMA } from "../common/options.mjs";
 import { callOn } from "./client.mjs";
 import { CLIENT_SQL, STATUS_TIMES } from "./client-sql.mjs";
-import { fromJson } from "./json.mjs";
-import { checkNames, checkText, DEFAULT_SCHEMA } from "./options.mjs";
 
 /** @import { Client, Result } from "./client.mjs" */
 /**

@@ -2,9 +2,9 @@
 
 import { createHash } from "node:crypto";
 import { inspect } from "node:util";
+import { summarize } from "../common/errors.mjs";
+import { Semaphore } from "../common/waiting.mjs";
 import { CALL_TIMEOUT_MS } from "./database.mjs";
-import { summarize } from "./errors.mjs";
-import { Semaphore } from "./waiting.mjs";
 
 /** @import { Client, Pool, PoolClient } from "pg" */
 /** @import { PostgresSettings } from "./target.mjs" */

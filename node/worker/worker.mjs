@@ -3,19 +3,19 @@
 import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import { setTimeout as sleep, setImmediate as yieldToEventLoop } from "node:timers/promises";
+import { Changes, Semaphore } from "../common/waiting.mjs";
+import { wrapHandler } from "../job/handler.mjs";
 import { Claimer } from "./claimer.mjs";
 import { Completer } from "./completer.mjs";
 import { Executor } from "./executor.mjs";
-import { wrapHandler } from "./handler.mjs";
 import { LAST_RETRIES_MS } from "./lease.mjs";
 import { Log } from "./log.mjs";
 import { Maintenance } from "./maintenance.mjs";
 import { thisProcess } from "./process.mjs";
 import { Statistics } from "./statistics.mjs";
-import { Changes, Semaphore } from "./waiting.mjs";
 
-/** @import { ClaimedJob, Database, Subscription } from "./database.mjs" */
-/** @import { Settings } from "./options.mjs" */
+/** @import { ClaimedJob, Database, Subscription } from "../database/database.mjs" */
+/** @import { Settings } from "../common/options.mjs" */
 /** @typedef {"serving" | "draining" | "aborting"} Stage A shutdown drains until the end of `graceMs`, and then aborts the handlers. */
 /**
  * What the parts of one worker share.
@@ -59,7 +59,7 @@ export class Worker {
   /**
    * @param {Database} db
    * @param {string} queue
-   * @param {import("./handler.mjs").Handler<any>} handle
+   * @param {import("../job/handler.mjs").Handler<any>} handle
    * @param {Settings} settings
    */
   constructor(db, queue, handle, settings) {

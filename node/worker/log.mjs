@@ -1,6 +1,6 @@
 // Passes a worker's messages to the application's logger, and its events to the application's hooks.
 
-import { shorten, summarize } from "./errors.mjs";
+import { shorten, summarize } from "../common/errors.mjs";
 
 /** @typedef {{ warn(message: string): unknown, error(message: string): unknown }} Logger Such as `console`, pino or winston. */
 
@@ -14,7 +14,7 @@ export class Log {
   #queue;
   #settings;
 
-  /** @param {string} queue @param {import("./options.mjs").Settings} settings */
+  /** @param {string} queue @param {import("../common/options.mjs").Settings} settings */
   constructor(queue, settings) {
     this.#queue = queue;
     this.#settings = settings;
@@ -41,7 +41,7 @@ export class Log {
     this.callOnError(error);
   }
 
-  /** @param {unknown} error @param {import("./job.mjs").Job} [job] */
+  /** @param {unknown} error @param {import("../job/job.mjs").Job} [job] */
   callOnError(error, job) {
     this.#callHook("onError", () => this.#settings.onError?.(error, job));
   }

@@ -14,14 +14,14 @@ import { inspect } from "node:util";
  * @property {boolean} schedules Whether to fire schedules, provided that the role may.
  * @property {boolean} burst Whether to return as soon as the queue has no job to run now.
  * @property {string} schema The PostgreSQL schema that alkstore is installed in.
- * @property {import("./log.mjs").Logger} logger Receives the worker's messages.
+ * @property {import("../worker/log.mjs").Logger} logger Receives the worker's messages.
  * @property {ErrorHook | undefined} onError Gets the error of each failed attempt with its job, and database errors without one.
  * @property {(() => unknown) | undefined} onReady Called once, when the first claim has succeeded.
  * @property {AbortSignal | undefined} signal Starts a shutdown, as SIGTERM does.
  * @property {boolean} handleSignals Pass false if the application ends the worker through `signal`.
  */
 /** @typedef {{ [Name in keyof Settings]?: Settings[Name] | undefined }} Options */
-/** @typedef {(error: unknown, job: import("./job.mjs").Job | undefined) => unknown} ErrorHook */
+/** @typedef {(error: unknown, job: import("../job/job.mjs").Job | undefined) => unknown} ErrorHook */
 /** @typedef {{ expected: string, accepts: (value: any) => boolean }} Kind */
 
 export const DEFAULT_SCHEMA = "alkstore";

@@ -1,7 +1,7 @@
 // Runs statements on the application's own connection or transaction.
 
 import { inspect } from "node:util";
-import { all, DRIVERS, isSqliteConnection } from "./sqlite-connection.mjs";
+import { all, DRIVERS, isSqliteConnection } from "../database/sqlite-connection.mjs";
 
 /**
  * Runs a statement, and returns its rows or an object with `rows`. Each placeholder occurs once, in the order of the values.
@@ -11,7 +11,7 @@ import { all, DRIVERS, isSqliteConnection } from "./sqlite-connection.mjs";
  * @typedef {{ query(text: string, values: any[]): Promise<{ rows: any[] }> }} PgQueries
  * @typedef {PgQueries & ({ escapeIdentifier: unknown } | { idleCount: number })} PgClient A client or pool of node-postgres.
  * @typedef {PgClient | { postgres: Query }} PostgresClient
- * @typedef {import("./sqlite-connection.mjs").SqliteConnection} SqliteConnection
+ * @typedef {import("../database/sqlite-connection.mjs").SqliteConnection} SqliteConnection
  * @typedef {SqliteConnection | { sqlite: Query } | PostgresClient} Client
  */
 /**

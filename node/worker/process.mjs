@@ -3,7 +3,7 @@
 import { Isolation } from "./isolation.mjs";
 
 /** @import { Log } from "./log.mjs" */
-/** @import { Settings } from "./options.mjs" */
+/** @import { Settings } from "../common/options.mjs" */
 /** @typedef {{ settings: Settings, stop: AbortController, ended: Promise<void>, failure?: { error: unknown } }} Call One call of `work`. */
 
 // `npm start` forwards a signal that its child has also received, so only a later one ends the process at once.

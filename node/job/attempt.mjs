@@ -1,12 +1,12 @@
 // Runs the handler for one claim, stops it when necessary, and decides the job's outcome.
 
+import { Decline, describe, Fail, Retry, Snooze, shorten, toText } from "../common/errors.mjs";
+import { thisProcess } from "../worker/process.mjs";
 import { declineOrRetry } from "./decline.mjs";
-import { Decline, describe, Fail, Retry, Snooze, shorten, toText } from "./errors.mjs";
 import { Job } from "./job.mjs";
 import { JobCalls } from "./job-calls.mjs";
-import { thisProcess } from "./process.mjs";
 
-/** @import { Outcome } from "./database.mjs" */
+/** @import { Outcome } from "../database/database.mjs" */
 /**
  * An attempt moves only down this list, and can skip states.
  * - running: `job.signal` has not aborted.
@@ -42,8 +42,8 @@ export class Attempt {
   #onOverdue;
 
   /**
-   * @param {import("./lease.mjs").Lease} lease
-   * @param {import("./worker.mjs").Context} context
+   * @param {import("../worker/lease.mjs").Lease} lease
+   * @param {import("../worker/worker.mjs").Context} context
    * @param {() => void} onOverdue Called if the handler ignores `job.signal`, so that other jobs need not wait for it.
    */
   constructor(lease, context, onOverdue) {

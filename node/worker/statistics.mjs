@@ -1,6 +1,6 @@
 // Counts attempts for check_in and check_in_tasks, which feed the dashboard and the metrics.
 
-import { shorten, toText } from "./errors.mjs";
+import { shorten, toText } from "../common/errors.mjs";
 
 const MAX_TASKS = 255; // A call takes 256 entries, and one is for the others.
 /** @type {Record<string, "done" | "retried" | "failed">} */

@@ -1,9 +1,9 @@
 // The worker's SQL for SQLite.
 
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
+import { Periodic } from "../common/waiting.mjs";
 import { BATCH_COUNTS, BATCH_KEY_TTL_S, INHERITED_OPTIONS, MAX_FIRED, MAX_PREFETCH_BYTES, NOTICES } from "./database.mjs";
 import { all, insert, isTransient } from "./sqlite-connection.mjs";
-import { Periodic } from "./waiting.mjs";
 
 /** @import { ClaimedJob, Database } from "./database.mjs" */
 /** @import { SqliteFile } from "./sqlite-connection.mjs" */

@@ -11,7 +11,7 @@ import { sqlite } from "./sqlite.mjs";
 import { all, DRIVERS, isSqliteConnection, SqliteFile } from "./sqlite-connection.mjs";
 
 /** @import { Database } from "./database.mjs" */
-/** @import { Settings } from "./options.mjs" */
+/** @import { Settings } from "../common/options.mjs" */
 /** @import { SqliteConnection } from "./sqlite-connection.mjs" */
 /**
  * @typedef {() => SqliteConnection | Promise<SqliteConnection>} OpenSqlite Opens a new connection each time that it is called.

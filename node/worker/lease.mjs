@@ -1,8 +1,8 @@
 // The claim on one job: its heartbeats, its outcome, and whether the worker still has it.
 
-import { summarize } from "./errors.mjs";
+import { summarize } from "../common/errors.mjs";
 
-/** @import { ClaimedJob, Outcome } from "./database.mjs" */
+/** @import { ClaimedJob, Outcome } from "../database/database.mjs" */
 
 const MAX_HEARTBEAT_MS = 10_000; // A heartbeat also detects that the job was cancelled.
 export const LAST_RETRIES_MS = 5000; // How long a call is repeated after a shutdown's grace period.

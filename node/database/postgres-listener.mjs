@@ -1,10 +1,10 @@
 // Receives the wake-up notifications of all queues on one connection, and listens again after it breaks.
 
+import { Changes } from "../common/waiting.mjs";
 import { TYPES } from "./postgres-pool.mjs";
-import { Changes } from "./waiting.mjs";
 
 /** @import { PoolClient } from "pg" */
-/** @typedef {{ schema: string, queue: string, wake: () => void, log: import("./log.mjs").Log }} Request `schema` is quoted. */
+/** @typedef {{ schema: string, queue: string, wake: () => void, log: import("../worker/log.mjs").Log }} Request `schema` is quoted. */
 /** @typedef {Request & import("./database.mjs").Subscription} Subscriber */
 
 const RECONNECT_MS = 1000;

@@ -1,9 +1,9 @@
 // Sends outcomes, or heartbeats, in batches: those that arrive during one call share the next one, and its commit.
 
 import { setTimeout as sleep, setImmediate as yieldToEventLoop } from "node:timers/promises";
-import { backoffMs } from "./waiting.mjs";
+import { backoffMs } from "../common/waiting.mjs";
 
-/** @import { Database, Outcome, Settlement } from "./database.mjs" */
+/** @import { Database, Outcome, Settlement } from "../database/database.mjs" */
 /** @import { Lease } from "./lease.mjs" */
 /**
  * @typedef {Settlement & { lease: Lease, lockedMs: number, resolve: (isAccepted: boolean) => void, reject: (error: unknown) => void }} Entry

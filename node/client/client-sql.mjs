@@ -1,9 +1,9 @@
 // The SQL that runs on the application's connection, for both engines.
 
-import { quote } from "./postgres.mjs";
+import { quote } from "../database/postgres.mjs";
 
 /** @import { Steps } from "./client.mjs" */
-/** @import { Claim, Int64 } from "./database.mjs" */
+/** @import { Claim, Int64 } from "../database/database.mjs" */
 /** @typedef {{ [name: string]: string | number | Date }} Arguments The arguments of a SQL call, by name. */
 /**
  * @typedef {object} ClientSql

@@ -1,9 +1,9 @@
 // A worker's background work: it checks in, sweeps and fires schedules. An error here is logged, and never stops jobs.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { Periodic } from "./waiting.mjs";
+import { Periodic } from "../common/waiting.mjs";
 
-/** @import { Database } from "./database.mjs" */
+/** @import { Database } from "../database/database.mjs" */
 /** @typedef {{ log: import("./log.mjs").Log, wake: () => void }} Member */
 
 const CHECK_IN_MS = 10_000;

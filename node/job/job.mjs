@@ -1,11 +1,11 @@
 // What a handler receives.
 
 import { createHash } from "node:crypto";
-import { fromJson, toJson } from "./json.mjs";
-import { checkNames } from "./options.mjs";
+import { fromJson, toJson } from "../common/json.mjs";
+import { checkNames } from "../common/options.mjs";
 
-/** @import { Client, Result } from "./client.mjs" */
-/** @import { Batch, Int64 } from "./database.mjs" */
+/** @import { Client, Result } from "../client/client.mjs" */
+/** @import { Batch, Int64 } from "../database/database.mjs" */
 
 /** @template [Data=unknown] The type of the parsed payload. */
 export class Job {
@@ -20,7 +20,7 @@ export class Job {
   task;
 
   /**
-   * @param {import("./database.mjs").ClaimedJob} claimed
+   * @param {import("../database/database.mjs").ClaimedJob} claimed
    * @param {import("./job-calls.mjs").JobCalls} calls
    * @param {AbortSignal} signal
    */

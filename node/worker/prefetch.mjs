@@ -1,6 +1,6 @@
 // Decides how many jobs a worker prefetches, and when it releases them. The rules are those of Python's worker.
 
-import { MAX_PREFETCH_BYTES } from "./database.mjs";
+import { MAX_PREFETCH_BYTES } from "../database/database.mjs";
 
 const WINDOW_MS = 250; // The most work to prefetch, so that other workers get the rest.
 const JOBS_PER_FINISHED = 4; // With fewer, a burst of short jobs would need many more round trips.
@@ -30,7 +30,7 @@ export class PrefetchPolicy {
     this.#handlers = handlers;
   }
 
-  /** @param {import("./database.mjs").ClaimedJob[]} jobs @param {boolean} hasMore Whether the queue may have further jobs. */
+  /** @param {import("../database/database.mjs").ClaimedJob[]} jobs @param {boolean} hasMore Whether the queue may have further jobs. */
   recordClaim(jobs, hasMore) {
     this.#hasBacklog = hasMore;
     // Such jobs must wait neither for a handler nor for their acks: they hold back others, or would die in a crash.

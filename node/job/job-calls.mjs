@@ -1,10 +1,10 @@
 // Makes the database calls of one handler: in order, under its claim, and again after a transient error.
 
-import { callOn } from "./client.mjs";
-import { CLIENT_SQL } from "./client-sql.mjs";
-import { retry, Semaphore } from "./waiting.mjs";
+import { callOn } from "../client/client.mjs";
+import { CLIENT_SQL } from "../client/client-sql.mjs";
+import { retry, Semaphore } from "../common/waiting.mjs";
 
-/** @import { Claim, Database } from "./database.mjs" */
+/** @import { Claim, Database } from "../database/database.mjs" */
 
 export class JobCalls {
   /** Whether the handler has called `job.ack`. Only its transaction may then ack the job. */
@@ -19,8 +19,8 @@ export class JobCalls {
   #isClosed = false;
 
   /**
-   * @param {import("./lease.mjs").Lease} lease
-   * @param {import("./worker.mjs").Context} context
+   * @param {import("../worker/lease.mjs").Lease} lease
+   * @param {import("../worker/worker.mjs").Context} context
    * @param {AbortSignal} signal
    */
   constructor(lease, context, signal) {

@@ -1,6 +1,6 @@
 // Decides how long a declined job waits for another worker. The rule is that of Python's workers for an unknown task.
 
-/** @import { ClaimedJob, Outcome } from "./database.mjs" */
+/** @import { ClaimedJob, Outcome } from "../database/database.mjs" */
 
 const DEPLOY_S = 3600; // A decline uses no attempt, so a job that no worker knows would otherwise never end.
 const MIN_DECLINES = 10; // For a job that is already older at its first claim, as after a delay.

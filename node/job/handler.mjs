@@ -2,7 +2,7 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { inspect, types } from "node:util";
-import { Decline, Fail, Retry, Snooze } from "./errors.mjs";
+import { Decline, Fail, Retry, Snooze } from "../common/errors.mjs";
 
 /**
  * @template [Data=unknown]

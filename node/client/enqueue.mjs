@@ -1,10 +1,10 @@
 // Enqueues jobs on the application's own connection.
 
 import { inspect, types } from "node:util";
+import { toJson } from "../common/json.mjs";
+import { checkNames, checkText, DEFAULT_SCHEMA } from "../common/options.mjs";
 import { callOn } from "./client.mjs";
 import { CLIENT_SQL } from "./client-sql.mjs";
-import { toJson } from "./json.mjs";
-import { checkNames, checkText, DEFAULT_SCHEMA } from "./options.mjs";
 
 /** @import { Client, Id, Result } from "./client.mjs" */
 /** @import { Arguments } from "./client-sql.mjs" */

@@ -1,11 +1,11 @@
 // Claims jobs, recovers those whose reply was lost, and decides how soon the next claim may follow.
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { backoffMs, retry } from "../common/waiting.mjs";
+import { OLDEST_SCHEMA } from "../database/database.mjs";
 import { Cooldown } from "./cooldown.mjs";
-import { OLDEST_SCHEMA } from "./database.mjs";
-import { backoffMs, retry } from "./waiting.mjs";
 
-/** @import { Claimed, ClaimedJob, Request } from "./database.mjs" */
+/** @import { Claimed, ClaimedJob, Request } from "../database/database.mjs" */
 /**
  * @typedef {object} Delivery
  * @property {ClaimedJob[]} jobs

@@ -1,11 +1,11 @@
 // Holds every job from its claim until its outcome has been sent, and gives the jobs to at most `concurrency` handlers.
 
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
-import { Attempt } from "./attempt.mjs";
+import { Attempt } from "../job/attempt.mjs";
 import { Lease } from "./lease.mjs";
 import { PrefetchPolicy } from "./prefetch.mjs";
 
-/** @import { ClaimedJob, Outcome } from "./database.mjs" */
+/** @import { ClaimedJob, Outcome } from "../database/database.mjs" */
 
 const TIME_SLICE_MS = 5; // Handlers that never wait would otherwise hold up timers, signals, other queues and the application.
 

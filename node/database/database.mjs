@@ -36,7 +36,7 @@
 
 /**
  * @typedef {object} Database
- * @property {import("./client.mjs").Engine} engine
+ * @property {import("../client/client.mjs").Engine} engine
  * @property {() => Promise<string>} version The version of the installed schema.
  * @property {(call: "claim_next" | "claim_with_capacity", args: ClaimArguments) => Promise<Claimed>} claim
  * @property {(request: Request, capacity: number) => Promise<ClaimedJob[]>} findClaims
@@ -51,7 +51,7 @@
  * @property {(claim: Claim) => Promise<Batch | undefined>} getBatch
  * @property {(claim: Claim) => Promise<(string | null)[]>} childResults
  * @property {(claim: Claim, batch: NewBatch) => Promise<Int64 | false>} createBatch Returns false if the claim is not valid.
- * @property {(queue: string, wake: () => void, log: import("./log.mjs").Log) => Subscription} listen
+ * @property {(queue: string, wake: () => void, log: import("../worker/log.mjs").Log) => Subscription} listen
  * @property {(error: unknown) => boolean} isTransient Whether the call that failed may succeed later.
  */
 
