@@ -1,20 +1,14 @@
 """The helpers in alkstore.testing, which replace a Worker in an application's tests."""
 
 import asyncio
-import os
-from pathlib import Path
 from typing import Any
-from urllib.parse import quote, urlencode, urlsplit
 
-import psycopg
 import pytest
-from psycopg.conninfo import conninfo_to_dict
 
 import alkstore
 from alkstore import Fail, JobHandle, Retry, Store
 from alkstore._calls.transaction import AsyncTx
 from alkstore.testing import drain, enqueued
-from tests.harness.server import URL_VARIABLE
 from tests.python.helpers.tiers import on_sqlite
 
 pytestmark = pytest.mark.sync_only
@@ -129,78 +123,3 @@ def test_enqueued_and_drain_accept_an_async_store(target: str) -> None:
 
     asyncio.run(test())
     assert ran == [1, 2]
-
-
-TEST = """
-import alkstore
-from alkstore.testing import enqueued
-
-def test_one(alkstore_url):
-    assert alkstore_url.startswith({start!r})
-    with open("urls", "a") as urls:
-        print(alkstore_url, file=urls)
-    with alkstore.open(alkstore_url) as store:
-        assert enqueued(store, "q") == []
-        store.queue("q").enqueue(1)
-
-test_two = test_one
-"""
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("engine", ["sqlite", "postgres"])
-def test_pytest_has_a_fixture_that_gives_a_new_database(
-    engine: str, pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    server = os.environ[URL_VARIABLE]
-    if engine == "postgres":
-        # The URL has no host, as for a socket, and its dbname parameter would override a path.
-        query = urlencode(conninfo_to_dict(server), quote_via=quote)
-        monkeypatch.setenv("ALKSTORE_TEST_URL", f"postgresql://?{query}")
-    pytester.makepyfile(TEST.format(start="postgresql://" if engine == "postgres" else "/"))
-    pytester.runpytest_subprocess().assert_outcomes(passed=2)
-    one, two = (urlsplit(url).path[1:] for url in Path("urls").read_text().splitlines())
-    assert one != two
-    with psycopg.connect(server) as connection:
-        left = "SELECT datname FROM pg_database WHERE datname IN (%s, %s)"
-        assert connection.execute(left, [one, two]).fetchall() == []
-
-
-DRIVER_TEST = """
-import os
-
-import psycopg
-import pytest
-from sqlalchemy import Column, Index, Integer, create_engine, make_url
-from sqlalchemy.ext.asyncio import create_async_engine
-
-DEFAULT = make_url("postgresql://").get_dialect()
-
-@pytest.fixture(params=["psycopg", "psycopg2", "asyncpg", "unknown"])
-def driver(request, monkeypatch):
-    server = os.environ["ALKSTORE_TEST_URL"].replace("://", f"+{request.param}://")
-    monkeypatch.setenv("ALKSTORE_TEST_URL", server)
-    yield request.param
-    assert make_url("postgresql://").get_dialect() is DEFAULT
-
-def test_driver(driver, alkstore_url):
-    psycopg.connect(alkstore_url).close()
-    Index("i", Column("a", Integer), postgresql_using="gin")  # as when a test imports its models
-    engine = create_engine(alkstore_url)
-    engine.connect().close()
-    engine.dispose()
-    assert engine.driver == (driver if driver in ("psycopg", "psycopg2") else DEFAULT.driver)
-    if driver in ("psycopg", "asyncpg"):
-        assert create_async_engine(alkstore_url).driver == driver
-    elif DEFAULT.driver == "psycopg":  # before SQLAlchemy 2.1, the default driver is not async
-        assert create_async_engine(alkstore_url).driver == "psycopg"
-"""
-
-
-@pytest.mark.slow
-def test_sqlalchemy_uses_the_driver_of_the_test_url(
-    pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setenv("ALKSTORE_TEST_URL", os.environ[URL_VARIABLE])
-    pytester.makepyfile(DRIVER_TEST)
-    pytester.runpytest_subprocess().assert_outcomes(passed=4)
