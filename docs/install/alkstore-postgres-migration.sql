@@ -7671,7 +7671,7 @@ transaction is reviving, changing or deleting the job.
 Errors: AK001 invalid_name.
 
 Example:
-  SELECT alkstore.revive(queue, job_id) FROM alkstore.dead_jobs WHERE last_error LIKE ''''TimeoutError\x25'''';'';
+  SELECT count(alkstore.revive(queue, job_id)) FROM alkstore.dead_jobs WHERE last_error LIKE ''''TimeoutError\x25'''';'';
 
 -- discard deletes a job from the dead-letter queue.
 --
@@ -7706,7 +7706,7 @@ transaction is reviving or deleting the job.
 Errors: AK001 invalid_name.
 
 Example:
-  SELECT alkstore.discard(queue, job_id) FROM alkstore.dead_jobs WHERE last_error LIKE ''''TimeoutError\x25'''';'';
+  SELECT count(alkstore.discard(queue, job_id)) FROM alkstore.dead_jobs WHERE last_error LIKE ''''TimeoutError\x25'''';'';
 
 -- sweep_expired dead-letters the jobs that are past expires_at, and deletes the dead jobs and the history that are past
 -- their retention period.

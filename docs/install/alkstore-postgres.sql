@@ -7674,7 +7674,7 @@ transaction is reviving, changing or deleting the job.
 Errors: AK001 invalid_name.
 
 Example:
-  SELECT alkstore.revive(queue, job_id) FROM alkstore.dead_jobs WHERE last_error LIKE ''TimeoutError%'';';
+  SELECT count(alkstore.revive(queue, job_id)) FROM alkstore.dead_jobs WHERE last_error LIKE ''TimeoutError%'';';
 
 -- discard deletes a job from the dead-letter queue.
 --
@@ -7709,7 +7709,7 @@ transaction is reviving or deleting the job.
 Errors: AK001 invalid_name.
 
 Example:
-  SELECT alkstore.discard(queue, job_id) FROM alkstore.dead_jobs WHERE last_error LIKE ''TimeoutError%'';';
+  SELECT count(alkstore.discard(queue, job_id)) FROM alkstore.dead_jobs WHERE last_error LIKE ''TimeoutError%'';';
 
 -- sweep_expired dead-letters the jobs that are past expires_at, and deletes the dead jobs and the history that are past
 -- their retention period.
