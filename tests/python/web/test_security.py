@@ -21,9 +21,8 @@ def page(sqlite_path: Path) -> ASGIApp:
     return web.app(sqlite_path, behind_login=True, write=True)
 
 
-@pytest.mark.parametrize(
-    ("headers", "status"),
-    [
+def test_only_same_origin_requests_can_act(page: ASGIApp) -> None:
+    for headers, status in [
         ({"sec-fetch-site": "same-origin"}, 303),
         ({"sec-fetch-site": "same-site"}, 403),
         ({"sec-fetch-site": "cross-site", "origin": "http://testserver"}, 403),
@@ -35,13 +34,8 @@ def page(sqlite_path: Path) -> ASGIApp:
         ({"origin": "http://["}, 403),
         ({"origin": "", "host": ""}, 403),
         ({}, 403),
-    ],
-    ids=str,
-)
-def test_only_same_origin_requests_can_act(
-    page: ASGIApp, headers: dict[str, str], status: int
-) -> None:
-    assert client(page).post("/pause?queue=q", headers=headers).status_code == status
+    ]:
+        assert client(page).post("/pause?queue=q", headers=headers).status_code == status, headers
 
 
 def test_headers_forbid_external_resources_and_framing(page: ASGIApp) -> None:
