@@ -120,7 +120,6 @@ def test_jobs_schedules_and_notices_run_once_after_an_upgrade(shop, release):
 
 REPORTS = """
 import json, sys
-from alkstore import __version__
 from alkstore.tasks import App, Cron
 
 app = App(name="shop")
@@ -128,8 +127,6 @@ report = app.task(lambda: None, name="report", **json.loads(sys.argv[1]))
 for key in sys.argv[2:]:
     report.using(priority=7).schedule(key, Cron("0 3 * * *"))
 app.worker(burst=True).run()
-if __version__ == "0.34.0":  # its workers update no schedules
-    report.repair_schedules()
 print(json.dumps({each.key: [each.queue, each.options] for each in report.get_schedules()}))
 """
 
@@ -150,7 +147,8 @@ def test_options_of_unknown_origin_stay_and_a_rollback_reads_the_new_form(shop):
     found = deploy(alkstore.__version__, queue="mail", max_attempts=1, **options | {"priority": 1})
     old, new = options | {"max_attempts": 5}, options | {"max_attempts": 1}
     assert found == {"old": ["mail", old], "new": ["mail", new]}
-    assert deploy("0.34.0") == {"old": ["default", old], "new": ["default", new]}
+    found = deploy("0.35.0", max_attempts=1, **options)
+    assert found == {"old": ["default", old], "new": ["default", new]}
 
 
 def test_timers_that_a_later_release_has_kept_catch_up_after_an_outage(shop):
