@@ -1082,7 +1082,7 @@ class Model(Streams):
         for job in (self.live | self.dead).values():
             if job.queue in queues:
                 condition = unmarked.get(job.id, job.condition(self.now))
-                run_times[condition].append(job.run_at)
+                run_times[condition].append(max(job.run_at, job.created_at))
         return [*map(len, run_times.values()), min(run_times["ready"], default=None)]
 
     # -- Inspection

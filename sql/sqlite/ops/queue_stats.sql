@@ -3,7 +3,7 @@
 -- - `queue`: the queue name. Each tenant has a row of its own, and `alkstore_queue_totals` adds them up.
 -- - `ready`, `delayed`, `waiting`, `processing`, `lapsed`, `expired`, `dead`: the number of jobs with that `condition`
 --   in `alkstore_jobs`. Each job is counted once.
--- - `oldest_ready_at`: the earliest `run_at` of the ready jobs.
+-- - `oldest_ready_at`: since when the oldest ready job has waited: the later of its `run_at` and `created_at`.
 -- - `paused`: 1 if the queue is paused, otherwise 0.
 --
 -- Example:
@@ -20,11 +20,11 @@ SELECT
   count(*) FILTER (WHERE condition = 'lapsed') AS lapsed,
   count(*) FILTER (WHERE condition = 'expired') AS expired,
   count(*) FILTER (WHERE condition = 'dead') AS dead,
-  min(run_at) FILTER (WHERE condition = 'ready') AS oldest_ready_at,
+  min(ready_at) FILTER (WHERE condition = 'ready') AS oldest_ready_at,
   count(*) FILTER (WHERE condition = 'waiting') AS waiting,
   max(condition = 'paused') AS paused
 FROM (
-  SELECT queue, condition, run_at FROM alkstore_jobs
+  SELECT queue, condition, max(run_at, created_at) AS ready_at FROM alkstore_jobs
   UNION ALL
   SELECT queue, 'paused', NULL FROM __alkstore_paused_queue
   LIMIT -1)

@@ -1,6 +1,6 @@
 -- queue_stats
 BEGIN;
-SELECT plan(6);
+SELECT plan(7);
 \ir ../clock.sql
 \ir ../_effects.sql
 
@@ -47,6 +47,15 @@ SELECT count(*) FROM alkstore.claim('q', 'w', 102); SELECT pg_temp.advance(11); 
 SELECT is(pg_temp.lines($$ SELECT ready, processing, lapsed FROM alkstore.queue_stats $$), '{0|1|101}',
   '[queue-stats] a job is counted as lapsed until it is claimed again');
 SELECT is(pg_temp.effect($$ count(*) FROM alkstore.queue_stats $$), '1, untouched', '[queue-stats] reading queue_stats writes nothing');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q', '1', delay_s => 5);
+SELECT pg_temp.advance(10);
+SELECT alkstore.enqueue('q/tenant=a', '1', run_at => '2000-01-01 00:00+00');
+SELECT is(
+  pg_temp.lines($$ SELECT oldest_ready_at FROM alkstore.queue_stats ORDER BY queue $$)
+    || pg_temp.lines($$ SELECT oldest_ready_at FROM alkstore.queue_totals $$),
+  '{1000000005,1000000010,1000000005}', '[queue-stats] a job has not waited before it was enqueued');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -66,3 +66,13 @@ SELECT count(*) FROM alkstore_queue_stats;
 --> 1
 SELECT total_changes() - changes FROM before;
 --> 0
+
+-- [queue-stats] a job has not waited before it was enqueued
+INSERT INTO alkstore_enqueue(queue, payload, delay_s) VALUES ('q', '1', 5);
+UPDATE test_clock SET now = now + 10;
+INSERT INTO alkstore_enqueue(queue, payload, run_at) VALUES ('q/tenant=a', '1', 946684800);
+SELECT oldest_ready_at FROM alkstore_queue_stats ORDER BY queue;
+--> 1000000005
+--> 1000000010
+SELECT oldest_ready_at FROM alkstore_queue_totals;
+--> 1000000005
