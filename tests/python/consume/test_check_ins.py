@@ -225,7 +225,8 @@ def test_wait_times_are_recorded_in_a_histogram(store: Store, engine: str, clock
     queue = store.queue("q")
     queue.enqueue("5 s")
     clock.advance(5)
-    queue.enqueue_batch(["0 s", "0 s"])
+    queue.enqueue("0 s")
+    queue.enqueue("0 s since it was enqueued", run_at=START)
     stop = StopToken()
     done: list[object] = []
 
