@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta, tzinfo
 from typing import NamedTuple
-from zoneinfo import ZoneInfo
+from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 from .._calls.reserved import ACTION_LOCK_PREFIX
 from .._calls.rows import to_datetime
@@ -24,6 +24,7 @@ from ..tasks.core.schedules.schedule_rows import Declaration
 from .jobs.job_filter import contains
 from .views import NEXT_RUNS, Row, Views
 
+_CRON = "cron "  # starts the spec `cron EXPRESSION ZONE` of the npm package's calendars
 _END_OF_TIME = 253402214400  # 9999-12-31, after which a local time may not be representable
 _LOOK_BACK = timedelta(days=366)  # for the earlier run time that an error suggests
 _MANUAL_RUN_S = 31 * 86400  # how long the last manual run of a schedule is shown
@@ -54,20 +55,21 @@ def describe_schedules(
 ) -> tuple[int, list[Row]]:
     """Add `task`, `expression`, `zone` and `next_runs` to the rows of `Views.schedules`.
 
-    `task` and `zone` are None unless the schedule belongs to a periodic task that has them.
+    `task` and `zone` are None unless the schedule has them.
     `next_runs` are datetimes in that zone, or in UTC.
     """
     now, rows = views.schedules(selected.sql(views), limit)
     for row in rows:
-        task, calendar = _declared(row)
+        task, _ = _declared(row)
         if (times := row.pop("planned")) is None:
             step_s = interval_s(row["spec"])
             times = [row["next_run_at"] + n * step_s for n in range(NEXT_RUNS if step_s else 1)]
-        zone = _zone(calendar.zone if calendar else None)
+        expression, zone_name = _expression_and_zone(row)
+        zone = _zone(zone_name)
         row |= {
             "task": task and task.task,
-            "expression": str(calendar).rpartition(" ")[0] if calendar else row["spec"],
-            "zone": calendar and calendar.zone,
+            "expression": expression,
+            "zone": zone_name,
             "next_runs": [to_datetime(at).astimezone(zone) for at in times if at < _END_OF_TIME],
         }
     return now, rows
@@ -108,8 +110,13 @@ def local_time(at: int, zone: str | tzinfo | None) -> str:
 def schedule_zone(views: Views, name: str) -> tzinfo:
     """Return the zone in which a schedule's run times are entered and shown."""
     rows = views.schedules(f"name = {views.literal(name)}")[1]
-    calendar = _declared(rows[0])[1] if rows else None
-    return _zone(calendar.zone if calendar else None)
+    return _zone(_expression_and_zone(rows[0])[1] if rows else None)
+
+
+def default_zone(views: Views, name: str) -> tzinfo:
+    """Return the zone of a time that the command line is given without an offset."""
+    is_cron = f"name = {views.literal(name)} AND substr(spec, 1, {len(_CRON)}) = '{_CRON}'"
+    return schedule_zone(views, name) if views.schedules(is_cron)[1] else UTC
 
 
 def schedules_named(views: Views, name: str) -> list[str]:
@@ -155,7 +162,7 @@ def run_past_time(
     if problem := _check_time(rows[0], calendar, moment, now):
         raise InvalidOption(f"invalid_option: {moment.isoformat()} {problem}")
     if only_missed and moment.timestamp() != missed_time(views, rows[0]):
-        time = local_time(int(moment.timestamp()), calendar.zone if calendar else None)
+        time = local_time(int(moment.timestamp()), _expression_and_zone(rows[0])[1])
         raise InvalidOption(
             f"invalid_option: {time} is not known to be missed, so it may have run already. "
             "To run it anyway, submit it again"
@@ -173,14 +180,14 @@ def _check_time(row: Row, calendar: Calendar | None, moment: datetime, now: int)
     if at in (row["last_skipped_at"], row["last_run_at"]):  # even if the spec has changed since
         return None
     if (nearest := _nearest_runs(row, calendar, int(at))) and at not in nearest:
-        times = " and ".join(
-            local_time(run, calendar.zone if calendar else None) for run in nearest
-        )
+        times = " and ".join(local_time(run, calendar and calendar.zone) for run in nearest)
         return f"is not a run time of schedule {row['name']!r}; it runs at {times}"
     is_waiting = at >= row["next_run_at"]
-    if row["planned"] == []:  # the calendar has run out, and a scheduler will plan what it missed
+    if (
+        calendar and row["planned"] == []
+    ):  # it has run out, and a scheduler will plan what it missed
         is_waiting = at > max(row["last_run_at"] or row["created_at"], row["last_skipped_at"] or 0)
-    if nearest and is_waiting and not row["paused"]:
+    if (nearest or row["spec"].startswith(_CRON)) and is_waiting and not row["paused"]:
         return "is still waiting for a scheduler, and could run twice; start a scheduler first"
     return None
 
@@ -203,6 +210,16 @@ def _declared(row: Row) -> tuple[Declaration | None, Calendar | None]:
     if task is None or task.name != row["name"]:
         return None, None
     return task, task.schedule if isinstance(task.schedule, Cron | Daily) else None
+
+
+def _expression_and_zone(row: Row) -> tuple[str, str | None]:
+    """Split a schedule's spec. Without a zone that this machine knows, the spec stays whole."""
+    calendar = _declared(row)[1]
+    if calendar or row["spec"].startswith(_CRON):
+        expression, _, zone = str(calendar or row["spec"]).removeprefix(_CRON).rpartition(" ")
+        with suppress(ZoneInfoNotFoundError, ValueError, OSError):
+            return expression, ZoneInfo(zone).key
+    return row["spec"], None
 
 
 def _zone(zone: str | tzinfo | None) -> tzinfo:
