@@ -37,7 +37,7 @@ def test_doctor_prints_findings_with_working_remedies(
         """\
 CRITICAL  No worker: late
   3 minutes behind, and has no worker: 1 job is ready to run
-  To start a worker:  alkstore work late --exec …
+  Start the queue's worker, in any language. For a shell command:  alkstore work late --exec …
 
 WARNING  Expired jobs not cleaned up: emails  [unswept]
   1 expired job has not been moved to the dead-letter queue

@@ -11,6 +11,7 @@ from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import Command, objects
 from tests.python.helpers.doctor import behind
+from tests.python.helpers.tiers import on_postgres
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import count, execute
 
@@ -115,6 +116,20 @@ def test_statements_work_for_any_name(
             if commented := behind(remedy.replace(";  -- b", "", 1)):
                 execute(store, commented)
         assert findings(command, finding) == {}
+
+
+@on_postgres
+def test_a_remedy_reaches_every_row_under_an_editors_limit(
+    command: Command, clock: Clock, store: Store
+) -> None:
+    """[doctor] The other remedies that change many rows are DO blocks."""
+    clock.hide()
+    execute(store, "SELECT alkstore.subscribe('s', 'c' || n) FROM generate_series(1, 150) n")
+    store.stream("s").publish(1)
+    clock.advance(3601)
+    statement = behind(findings(command, "idle consumer")["s"])
+    execute(store, f"{statement.removesuffix(';')} LIMIT 100")
+    assert findings(command, "idle consumer") == {}
 
 
 def test_the_claims_of_a_silent_worker_are_ended_for_any_name(

@@ -65,6 +65,12 @@ def test_a_cancelled_batch_shows_the_task_that_the_history_keeps(store, target):
     ]
 
 
+def test_a_partly_cancelled_batch_says_why_it_waits(store, target):
+    parent_id, _ = batch(store, 5)
+    store._engine.execute(store._calls.cancel_batch("reports", parent_id, 2))
+    assert seen(target, "/batches").rows[1][-1].startswith("The batch is being cancelled.")
+
+
 @pytest.mark.slow
 def test_batches_are_listed_by_state_with_their_progress(store, target, monkeypatch):
     def listed(query):

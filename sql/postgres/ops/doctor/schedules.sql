@@ -13,6 +13,7 @@ found AS (
     'SELECT * FROM %1$s.fire_schedules();  -- then repeat this call with pg_cron, or start a scheduler:  alkstore run-schedules' AS remedy
   FROM alkstore._schedule s CROSS JOIN clock c LEFT JOIN alkstore._lock l ON l.name = '__alkstore_scheduler'
   WHERE s.next_run_at < c.now - interval '1 minute' AND s.last_error IS NULL
+    AND s.name NOT IN (SELECT t.name FROM alkstore._schedule_state t WHERE t.paused_at IS NOT NULL)
   UNION ALL
   SELECT
     'critical', 'failing schedule', s.name, s.next_run_at, 'overdue: the job could not be enqueued: ' || s.last_error,
@@ -22,11 +23,14 @@ found AS (
   SELECT
     CASE d.runs_ahead WHEN 0 THEN 'critical' ELSE 'warning' END, 'calendar ending', d.name, NULL,
     CASE d.runs_ahead WHEN 0 THEN 'no runs are planned' WHEN 1 THEN 'only 1 run is planned' ELSE 'only ' || d.runs_ahead || ' runs are planned' END,
-    'SELECT * FROM %1$s.planned_runs WHERE name = %2$s;  -- add runs with extend_calendar or, for a periodic task, start its worker'
-      || '; if one is running, check its log for a missing time zone (pip install tzdata)'
+    'SELECT * FROM %1$s.planned_runs WHERE name = %2$s;  -- ' || CASE
+      WHEN starts_with(d.spec, 'cron ') THEN 'run a Node.js worker of alkstore 0.36.0 or later, which adds runs; if one is running, check its log'
+      ELSE 'add runs with extend_calendar or, for a periodic task, start its worker'
+        || '; if one is running, check its log for a missing time zone (pip install tzdata)'
+    END
   -- schedule_details counts with a subquery, whose estimated cost for thousands of calendars would trigger JIT compilation.
   FROM (
-    SELECT s.name, coalesce(p.runs, 0) AS runs_ahead
+    SELECT s.name, s.spec, coalesce(p.runs, 0) AS runs_ahead
     FROM alkstore._schedule s LEFT JOIN (
       SELECT r.name, count(*) AS runs FROM alkstore._planned_run r WHERE r.run_at > (SELECT c.now FROM clock c) GROUP BY r.name) p USING (name)
     WHERE s.interval_s = 0) d

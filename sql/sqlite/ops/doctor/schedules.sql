@@ -12,6 +12,7 @@ WITH found(severity, finding, subject, since, detail, remedy) AS (
     'INSERT INTO alkstore_fire_schedules DEFAULT VALUES;  -- then start a scheduler:  alkstore run-schedules'
   FROM __alkstore_clock c CROSS JOIN alkstore_schedules s LEFT JOIN __alkstore_lock l ON l.name = '__alkstore_scheduler'
   WHERE s.next_run_at < c.now - 60 AND s.last_error IS NULL
+    AND s.name NOT IN (SELECT name FROM __alkstore_schedule_state WHERE paused_at NOTNULL)
   UNION ALL
   SELECT
     'critical', 'failing schedule', name, next_run_at, 'overdue: the job could not be enqueued: ' || last_error,
@@ -22,9 +23,11 @@ WITH found(severity, finding, subject, since, detail, remedy) AS (
   SELECT
     iif(runs_ahead = 0, 'critical', 'warning'), 'calendar ending', name, NULL,
     CASE runs_ahead WHEN 0 THEN 'no runs are planned' WHEN 1 THEN 'only 1 run is planned' ELSE 'only ' || runs_ahead || ' runs are planned' END,
-    'SELECT * FROM alkstore_planned_runs WHERE name = %quoted;  -- add runs with alkstore_extend_calendar or, for a periodic task,'
-      || ' start its worker; if one is running, check its log for a missing time zone (pip install tzdata)'
-  FROM alkstore_schedule_details WHERE runs_ahead < 32
+    'SELECT * FROM alkstore_planned_runs WHERE name = %quoted;  -- ' || iif(
+      spec GLOB 'cron *', 'run a Node.js worker of alkstore 0.36.0 or later, which adds runs; if one is running, check its log',
+      'add runs with alkstore_extend_calendar or, for a periodic task,'
+        || ' start its worker; if one is running, check its log for a missing time zone (pip install tzdata)')
+  FROM alkstore_schedule_details JOIN __alkstore_schedule_2 USING (name) WHERE runs_ahead < 32
   UNION ALL
   SELECT
     iif(last_run_at > lost_run_at, 'notice', 'warning'), 'skipped run', name, lost_run_at,

@@ -11,7 +11,7 @@ SELECT alkstore.set_limit('q', concurrency => 1);
 SELECT alkstore.claim('q', 'w', 1);
 SELECT is(
   pg_temp.lines($$ SELECT * FROM alkstore.doctor WHERE finding <> 'wrong clock' $$),
-  ARRAY['notice|held by limit|q|5 minutes held by its limit of 1 at once: 2 jobs are ready to run|SELECT * FROM alkstore.limits WHERE queue = ''q'';  -- to raise the limit, for example: SELECT alkstore.set_limit(''q'', concurrency => 2);'],
+  ARRAY['notice|held by limit|q|5 minutes behind, and held by its limit of 1 at once: 2 jobs are ready to run|SELECT * FROM alkstore.limits WHERE queue = ''q'';  -- to raise the limit, for example: SELECT alkstore.set_limit(''q'', concurrency => 2);'],
   '[doctor] held by limit: all slots are in use');
 
 SELECT pg_temp.fresh();
@@ -34,7 +34,7 @@ SELECT alkstore.claim('q', 'w', 1);
 SELECT alkstore.ack('q', 1, 1);
 SELECT is(
   pg_temp.lines($$ SELECT detail FROM alkstore.doctor WHERE finding <> 'wrong clock' $$),
-  ARRAY['5 minutes held by its limit of 2 at once and 1000000 per second: 2 jobs are ready to run'],
+  ARRAY['5 minutes behind, and held by its limit of 2 at once and 1000000 per second: 2 jobs are ready to run'],
   '[doctor] held by limit: between an ack and the next claim, if the handlers of all workers can fill the slots');
 
 SELECT pg_temp.fresh();
@@ -69,7 +69,7 @@ SELECT alkstore.claim('q', 'w', 1);
 SELECT alkstore.ack('q', 1, 1);
 SELECT is(
   pg_temp.lines($$ SELECT detail FROM alkstore.doctor WHERE finding <> 'wrong clock' $$),
-  ARRAY['5 minutes held by its limit of 1 per minute: 2 jobs are ready to run'],
+  ARRAY['5 minutes behind, and held by its limit of 1 per minute: 2 jobs are ready to run'],
   '[doctor] held by limit: the rate is used up');
 
 SELECT pg_temp.fresh();
@@ -152,7 +152,7 @@ SELECT alkstore.claim('q/tenant=a', 'w');
 SELECT alkstore.claim('q/tenant=b', 'w');
 SELECT is(
   pg_temp.lines($$ SELECT detail FROM alkstore.doctor WHERE finding = 'held by limit' $$),
-  ARRAY['5 minutes held by its limit of 1 per minute: 1 job is ready to run; the queue''s limit also holds this tenant (tenant a)'],
+  ARRAY['5 minutes behind, and held by its limit of 1 per minute: 1 job is ready to run; the queue''s limit also holds this tenant (tenant a)'],
   '[doctor] held by limit: the queue''s limit is not advised for a tenant that has used up its own');
 
 SELECT pg_temp.fresh();
@@ -165,7 +165,7 @@ SELECT alkstore.claim('q/tenant=b', 'w');
 SELECT alkstore.check_in('w', 'q', 4, busy => 1);
 SELECT is(
   pg_temp.lines($$ SELECT detail FROM alkstore.doctor WHERE finding = 'held by limit' $$),
-  ARRAY['5 minutes held by its limit of 1 at once: 1 job is ready to run'],
+  ARRAY['5 minutes behind, and held by its limit of 1 at once: 1 job is ready to run'],
   '[doctor] held by limit: the queue''s limit is named for a tenant whose own has a free slot');
 
 SELECT pg_temp.fresh();

@@ -10,7 +10,7 @@ SELECT alkstore.enqueue('q/tenant=a', json_build_object('task', 't'));
 SELECT alkstore.check_in('sql:q', 'q', 1);
 SELECT pg_temp.advance(61);
 SELECT pg_temp.expect($$ SELECT remedy FROM alkstore.doctor WHERE finding = 'no worker' $$,
-  $$-- start a worker:  CALL alkstore.run_jobs('q', 'HANDLER');  (with pg_cron, look for the error in cron.job_run_details)$$);
+  $$-- start the queue's worker, in any language; for example:  CALL alkstore.run_jobs('q', 'HANDLER');  (with pg_cron, look for the error in cron.job_run_details)$$);
 SELECT alkstore.check_in('w', 'q', 1);
 SELECT pg_temp.advance(61);
 SELECT pg_temp.expect($$ SELECT remedy ~ 'alkstore worker' FROM alkstore.doctor WHERE finding = 'no worker' $$, 'true');

@@ -42,7 +42,7 @@ SELECT alkstore.enqueue('q/tenant=__alkstore_notices', '1');
 SELECT pg_temp.advance(301);
 SELECT alkstore.claim('q/tenant=a', worker_id => 'w', n => 1);
 SELECT pg_temp.expect($$ SELECT finding, subject, detail FROM alkstore.doctor WHERE subject = 'q' ORDER BY finding $$,
-  'falls behind|q|5 minutes behind: 1 job is ready to run', 'held by limit|q|5 minutes held by its shared limit of 1 at once: 102 jobs are ready to run');
+  'falls behind|q|5 minutes behind: 1 job is ready to run', 'held by limit|q|5 minutes behind, and held by its shared limit of 1 at once: 102 jobs are ready to run');
 SELECT pg_temp.verdict('[doctor] a shared limit holds a queue and all its tenants, except for notices');
 
 SELECT pg_temp.fresh();

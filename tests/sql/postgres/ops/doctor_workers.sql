@@ -135,7 +135,7 @@ SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 2, busy => 
 SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE subject = 'q' $$, '0');
 SELECT pg_temp.advance(1);
 SELECT pg_temp.expect($$ SELECT severity, finding, detail FROM alkstore.doctor WHERE subject = 'q' $$,
-  'notice|held by limit|61 seconds held by its limit of 1 at once: 1 job is ready to run');
+  'notice|held by limit|61 seconds behind, and held by its limit of 1 at once: 1 job is ready to run');
 SELECT pg_temp.verdict('[doctor] held by limit: after a minute if the queue has a worker');
 
 SELECT pg_temp.fresh();
@@ -160,7 +160,7 @@ SELECT alkstore.enqueue_batch('q/tenant=a', '[1, 2]', visibility_timeout_s => 90
 SELECT alkstore.claim('q/tenant=a', 'w');
 SELECT pg_temp.advance(301);
 SELECT pg_temp.expect($$ SELECT detail FROM alkstore.doctor WHERE subject = 'q' $$,
-  '5 minutes held by its limit of 1 at once: 1 job is ready to run; job 1 has run the longest, for 5 minutes');
+  '5 minutes behind, and held by its limit of 1 at once: 1 job is ready to run; job 1 has run the longest, for 5 minutes');
 SELECT pg_temp.verdict('[doctor] held by limit: of two limits, the one that holds the jobs is named');
 
 SELECT pg_temp.fresh();
@@ -179,7 +179,7 @@ SELECT alkstore.enqueue(queue => 'r', payload => '1');
 SELECT alkstore.claim(queue => 'r', worker_id => 'v');
 SELECT alkstore.check_in(worker_id => 'v', queue => 'q', handlers => 1, busy => 1);
 SELECT pg_temp.expect($$ SELECT severity, finding, detail FROM alkstore.doctor WHERE subject = 'q' $$,
-  'notice|falls behind|46 seconds behind: 1 job is ready to run; all handlers (--concurrency) are busy, and job 1 has run the longest, for 56 seconds');
+  'notice|falls behind|46 seconds behind: 1 job is ready to run; all handlers are busy, and job 1 has run the longest, for 56 seconds');
 SELECT alkstore.set_limit(queue => 'q', concurrency => 1);
 SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE subject = 'q' $$, '0');
 SELECT alkstore.set_limit(queue => 'q');
@@ -215,17 +215,17 @@ SELECT alkstore.claim(queue => 'q/tenant=a', worker_id => 'w', n => 1);
 SELECT pg_temp.advance(119);
 SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 4, busy => 3);
 SELECT pg_temp.expect($$ SELECT finding, detail FROM alkstore.doctor WHERE subject = 'q' $$,
-  'held by limit|119 seconds held by its limit of 1 at once: 1 job is ready to run (tenant a)');
+  'held by limit|119 seconds behind, and held by its limit of 1 at once: 1 job is ready to run (tenant a)');
 SELECT pg_temp.advance(1);
 SELECT pg_temp.expect($$ SELECT finding, detail FROM alkstore.doctor WHERE subject = 'q' $$,
-  'held by limit|2 minutes held by its limit of 1 at once: 1 job is ready to run; job 3 has run the longest, for 2 minutes (tenant a)');
+  'held by limit|2 minutes behind, and held by its limit of 1 at once: 1 job is ready to run; job 3 has run the longest, for 2 minutes (tenant a)');
 SELECT alkstore.set_limit(queue => 'q/tenant=a', rate => 1, per_s => 3600);
 SELECT alkstore.claim(queue => 'q/tenant=a', worker_id => 'w', n => 1);
 SELECT alkstore.enqueue(queue => 'q/tenant=a', payload => '1', visibility_timeout_s => 90000);
 SELECT pg_temp.advance(61);
 SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 8, busy => 4);
 SELECT pg_temp.expect($$ SELECT finding, detail FROM alkstore.doctor WHERE subject = 'q' $$,
-  'held by limit|61 seconds held by its limit of 1 per hour: 1 job is ready to run (tenant a)');
+  'held by limit|61 seconds behind, and held by its limit of 1 per hour: 1 job is ready to run (tenant a)');
 SELECT pg_temp.verdict('[doctor] held by limit: a job that has kept a slot for two minutes is named');
 
 SELECT pg_temp.fresh();
@@ -237,13 +237,13 @@ SELECT alkstore.claim(queue => 'q/tenant=a', worker_id => 'w', n => 1);
 SELECT pg_temp.advance(61);
 SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 8, busy => 1);
 SELECT pg_temp.expect($$ SELECT finding, detail FROM alkstore.doctor WHERE subject = 'q' $$,
-  'held by limit|61 seconds held by its limit of 1 at once: 1 job is ready to run (tenant a)');
+  'held by limit|61 seconds behind, and held by its limit of 1 at once: 1 job is ready to run (tenant a)');
 SELECT alkstore.enqueue(queue => 'q/tenant=b', payload => '1', visibility_timeout_s => 90000);
 SELECT pg_temp.expect($$ SELECT finding, detail FROM alkstore.doctor WHERE subject = 'q' $$,
-  'held by limit|61 seconds held by its limit of 1 at once: 1 job is ready to run; the queue''s limit also holds this tenant (tenant a)');
+  'held by limit|61 seconds behind, and held by its limit of 1 at once: 1 job is ready to run; the queue''s limit also holds this tenant (tenant a)');
 SELECT alkstore.pause(queue => 'q/tenant=b');
 SELECT pg_temp.expect($$ SELECT finding, detail FROM alkstore.doctor WHERE subject = 'q' $$,
-  'held by limit|61 seconds held by its limit of 1 at once: 1 job is ready to run (tenant a)');
+  'held by limit|61 seconds behind, and held by its limit of 1 at once: 1 job is ready to run (tenant a)');
 SELECT pg_temp.verdict('[doctor] held by limit: the queue''s limit does not hold tenants that have all reached their own');
 
 SELECT pg_temp.fresh();
@@ -257,7 +257,7 @@ SELECT pg_temp.advance(1344);
 SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 1, busy => 1);
 SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE finding = 'falls behind' AND remedy LIKE '%tenants=True%' $$, '0');
 SELECT pg_temp.expect($$ SELECT finding, detail FROM alkstore.doctor WHERE subject = 'q' $$,
-  'falls behind|27 minutes behind: 1 job is ready to run; all handlers (--concurrency) are busy, and job 1 has run the longest, for 22 minutes');
+  'falls behind|27 minutes behind: 1 job is ready to run; all handlers are busy, and job 1 has run the longest, for 22 minutes');
 SELECT pg_temp.verdict('[doctor] falls behind: the remedy explains how to serve tenants only while none of their jobs runs');
 
 SELECT pg_temp.fresh();

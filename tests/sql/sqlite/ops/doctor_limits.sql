@@ -6,7 +6,7 @@ UPDATE test_clock SET now = now + 301;
 INSERT INTO alkstore_set_limit(queue, concurrency) VALUES ('q', 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1);
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
---> notice|held by limit|q|5 minutes held by its limit of 1 at once: 2 jobs are ready to run|SELECT * FROM alkstore_limits WHERE queue = 'q';  -- to raise the limit, for example: INSERT INTO alkstore_set_limit(queue, concurrency, rate, per_s) VALUES ('q', 2, NULL, NULL);
+--> notice|held by limit|q|5 minutes behind, and held by its limit of 1 at once: 2 jobs are ready to run|SELECT * FROM alkstore_limits WHERE queue = 'q';  -- to raise the limit, for example: INSERT INTO alkstore_set_limit(queue, concurrency, rate, per_s) VALUES ('q', 2, NULL, NULL);
 
 -- [doctor] held by limit: not during the first five minutes
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 10), ('q', '2', 10), ('q', '3', 10);
@@ -25,7 +25,7 @@ INSERT INTO alkstore_check_in(worker_id, queue, handlers) VALUES ('v', 'q', 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1);
 INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('q', 1, 1);
 SELECT detail FROM alkstore_doctor WHERE finding <> 'wrong clock';
---> 5 minutes held by its limit of 2 at once and 1000000 per second: 2 jobs are ready to run
+--> 5 minutes behind, and held by its limit of 2 at once and 1000000 per second: 2 jobs are ready to run
 
 -- [doctor] a limited queue falls behind if it has fewer handlers than slots
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 10), ('q', '2', 10), ('q', '3', 10);
@@ -54,7 +54,7 @@ INSERT INTO alkstore_check_in(worker_id, queue, handlers) VALUES ('w', 'q', 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1);
 INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('q', 1, 1);
 SELECT detail FROM alkstore_doctor WHERE finding <> 'wrong clock';
---> 5 minutes held by its limit of 1 per minute: 2 jobs are ready to run
+--> 5 minutes behind, and held by its limit of 1 per minute: 2 jobs are ready to run
 
 -- [doctor] a limited queue falls behind if its workers do not reach the rate
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 10), ('q', '2', 10), ('q', '3', 10);
@@ -120,7 +120,7 @@ UPDATE test_clock SET now = now + 301;
 INSERT INTO alkstore_set_limit(queue, concurrency, rate, per_s) VALUES ('q', 2, NULL, NULL), ('q/tenant=a', NULL, 1, 60);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q/tenant=a', 'w'), ('q/tenant=b', 'w');
 SELECT detail FROM alkstore_doctor WHERE finding = 'held by limit';
---> 5 minutes held by its limit of 1 per minute: 1 job is ready to run; the queue's limit also holds this tenant (tenant a)
+--> 5 minutes behind, and held by its limit of 1 per minute: 1 job is ready to run; the queue's limit also holds this tenant (tenant a)
 
 -- [doctor] held by limit: the queue's limit is named for a tenant whose own has a free slot
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=a', '1'), ('q/tenant=b', '2');
@@ -129,7 +129,7 @@ INSERT INTO alkstore_set_limit(queue, concurrency) VALUES ('q', 1), ('q/tenant=a
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q/tenant=b', 'w');
 INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'q', 4, 1);
 SELECT detail FROM alkstore_doctor WHERE finding = 'held by limit';
---> 5 minutes held by its limit of 1 at once: 1 job is ready to run
+--> 5 minutes behind, and held by its limit of 1 at once: 1 job is ready to run
 
 -- [doctor] falls behind: a run time of one second is singular
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '2');

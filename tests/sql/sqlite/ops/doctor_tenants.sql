@@ -41,7 +41,7 @@ UPDATE test_clock SET now = now + 301;
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=a', 'w', 1);
 SELECT finding, subject, detail FROM alkstore_doctor WHERE subject = 'q' ORDER BY finding;
 --> falls behind|q|5 minutes behind: 1 job is ready to run
---> held by limit|q|5 minutes held by its shared limit of 1 at once: 102 jobs are ready to run
+--> held by limit|q|5 minutes behind, and held by its shared limit of 1 at once: 102 jobs are ready to run
 
 -- [doctor] unpruned history includes the records of ended batches
 INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('q', 60);
