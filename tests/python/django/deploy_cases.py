@@ -63,6 +63,7 @@ def start():
     startup = Startup(application, application.queues, scheduler=True, burst=True)
     with mock.patch.object(logging.getLogger("alkstore"), "warning") as warning:
         startup.run(StopToken())
+        startup.update_schedules(StopToken())
     return startup.roster, [call.args[0] % call.args[1:] for call in warning.call_args_list]
 
 

@@ -4,6 +4,8 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
 from dataclasses import replace
 from datetime import date
+from threading import Event
+from unittest import mock
 
 import pytest
 
@@ -12,9 +14,11 @@ from alkstore.tasks import App, Cron, Daily
 from alkstore.tasks.core.deploy import schedule_updates
 from alkstore.tasks.core.deploy.restorer import Restorer
 from alkstore.tasks.core.deploy.startup import Startup
+from alkstore.tasks.core.schedules import schedule_rows
 from alkstore.tasks.core.schedules.schedule_rows import stored_schedules
 from alkstore.testing import enqueued
 from tests.python.helpers.tiers import on_postgres, on_sqlite
+from tests.python.helpers.waiting import until
 
 HOURLY = Cron("0 * * * *", "Asia/Tokyo")
 TIMINGS = [HOURLY, Daily("11:00", "Europe/Oslo", catch_up="latest"), "@every 1h"]
@@ -41,6 +45,8 @@ def start(app, scheduler=True, **changes):
     application, stop = app._application()._replace(**changes), StopToken()
     startup = Startup(application, application.queues, scheduler=scheduler, burst=False)
     startup.run(stop)
+    if startup.runs_scheduler:
+        startup.update_schedules(stop)
     return Restorer(startup, stop)
 
 
@@ -53,8 +59,18 @@ def queues(task):
     return [each.queue for each in task.get_schedules()]
 
 
-def test_a_starting_worker_updates_what_using_did_not_choose(store, version, clock, monkeypatch):
+def priorities(task):
+    return [each.options.get("priority") for each in task.get_schedules()]
+
+
+@pytest.fixture
+def small_steps(monkeypatch):
+    monkeypatch.setattr(schedule_rows, "_PAGE_SIZE", 2)
     monkeypatch.setattr(schedule_updates, "_PAGE_SIZE", 2)
+    monkeypatch.setattr(schedule_updates, "_MOST_BEFORE_FIRING", 1)
+
+
+def test_a_starting_worker_updates_what_using_did_not_choose(store, version, clock, small_steps):
     _, old = version(max_attempts=5, expires_s=600, priority=1)
     for key, when in enumerate(TIMINGS * 2):
         old.using(tenant=key or None, priority=1).schedule(key, when, key)
@@ -80,6 +96,69 @@ def test_due_runs_go_to_the_new_queue_with_the_new_options(store, version, clock
     version(queue="mail", max_attempts=1)[0].worker(["other"], burst=True).run()
     assert enqueued(store, "default") == []
     assert [job.max_attempts for job in store.queue("mail").claim_batch("w", 9)] == [1] * runs
+
+
+def test_jobs_run_while_the_scheduler_waits_for_the_schedules_to_move(
+    store, version, clock, monkeypatch
+):
+    version()[1].schedule(7, "@every 1h", 7)
+    clock.advance(3600)
+    app, _ = version(queue="mail")
+    has_run, update, stop = Event(), schedule_updates.ScheduleUpdates._update, StopToken()
+
+    def slow_update(*arguments):
+        assert has_run.wait(60)
+        update(*arguments)
+
+    monkeypatch.setattr(schedule_updates.ScheduleUpdates, "_update", slow_update)
+    app.task(lambda: has_run.set(), name="ping", queue="pings").enqueue()
+    with ThreadPoolExecutor() as pool:
+        running = pool.submit(app.worker(["pings"], recovery=False, stop=stop).run)
+        try:
+            until(lambda: running.done() or enqueued(store, "mail") or enqueued(store, "default"))
+        finally:
+            stop.set()
+        running.result()
+    assert (len(enqueued(store, "mail")), enqueued(store, "default")) == (1, [])
+
+
+@on_sqlite
+def test_the_running_worker_finishes_many_changes_of_options_at_once(version, small_steps):
+    (old_app, old), (new_app, _) = version(), version(priority=1)
+    for key in range(7):
+        old.schedule(key, "@every 1h", key)
+    first, second = start(old_app), start(new_app)
+    assert priorities(old) == [1] + [None] * 6
+    second.check()  # another version may be restarting
+    assert priorities(old) == [1] + [None] * 6
+    second.check()
+    assert priorities(old) == [1] * 7
+    second._roster.leave()  # a rollback
+    check(first)
+    assert priorities(old) == [None] * 7
+    with mock.patch.object(schedule_updates, "stored_schedules", wraps=stored_schedules) as read:
+        check(first)
+    assert read.call_count == 1  # with nothing to do, it reads one page at a time
+
+
+@on_sqlite
+def test_the_running_worker_leaves_the_rest_to_a_later_one(version, small_steps, monkeypatch):
+    app, task = version(priority=1)
+    for key in range(7):
+        version()[1].schedule(key, "@every 1h", key)
+    worker = start(app)
+    monkeypatch.setattr(worker._roster, "decides_schedules", lambda: priorities(task)[3] is None)
+    check(worker)
+    assert priorities(task) == [1] * 4 + [None] * 3
+
+
+@on_sqlite
+def test_all_schedules_of_another_name_are_taken_over_at_the_start(version, small_steps):
+    _, task = version(app="other")
+    for key in range(3):
+        task.using(queue="default").schedule(key, "@every 1h", key)
+    start(version(priority=1)[0], has_default_name=True)
+    assert priorities(task) == [1] * 3
 
 
 @on_sqlite

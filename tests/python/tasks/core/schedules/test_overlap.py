@@ -21,7 +21,9 @@ def deploy(installed_target, clock):
         def start(name="poll", **options):
             app = stack.enter_context(closing(App(installed_target, name="shop")))
             task = app.task(lambda: None, name=name, visibility_timeout_s=99 * DAY, **options)
-            Startup(app._application(), ["default"], scheduler=True, burst=True).run(StopToken())
+            startup = Startup(app._application(), ["default"], scheduler=True, burst=True)
+            startup.run(StopToken())
+            startup.update_schedules(StopToken())
             return task
 
         yield start
