@@ -178,17 +178,19 @@ def test_only_a_third_party_tasks_module_may_fail_to_import(blog, monkeypatch):
     )
 
 
-def test_a_tasks_package_keeps_its_schedules_even_if_a_module_is_broken(blog):
-    def deploy(files):
-        for path, text in files.items():
-            Path("src", path).parent.mkdir(parents=True, exist_ok=True)
-            Path("src", path).write_text(text)
-        command = [sys.executable, "-B", "-m", "django", "alkstore_worker", "--burst", *PROJECT]
-        done = subprocess.run(command, capture_output=True, text=True, timeout=120, check=True)
-        with alkstore.open("blog.db") as store:
-            names = [name.removeprefix("django:") for name in stored_schedules(store)[1]]
-        return names, re.findall(r"cannot import (\S+),", done.stderr)
+def deploy(files):
+    for path, text in files.items():
+        Path("src", path).parent.mkdir(parents=True, exist_ok=True)
+        Path("src", path).write_text(text)
+    command = [sys.executable, "-B", "-m", "django", "alkstore_worker", "--burst", *PROJECT]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=120)
+    assert done.returncode == 0, done.stderr
+    with alkstore.open("blog.db") as store:
+        names = [name.removeprefix("django:") for name in stored_schedules(store)[1]]
+    return names, re.findall(r"cannot import (\S+),", done.stderr)
 
+
+def test_a_tasks_package_keeps_its_schedules_even_if_a_module_is_broken(blog):
     periodic, broken = f"from django.tasks import task\n{PERIODIC}", "raise SystemExit(3)"
     Path("src/blog/tasks.py").unlink()
     ignored = ["tests/__init__", "test_mail", "conftest", "__main__"]
@@ -211,6 +213,74 @@ def test_a_tasks_package_keeps_its_schedules_even_if_a_module_is_broken(blog):
     }
     assert deploy(files) == (own, ["blog.tasks.mail._daily", "blog.tasks.testimonials"])
     assert deploy(dict.fromkeys(files, "")) == ([], [])
+
+
+OPTIONAL_IMPORTS = """
+import typing
+from django.conf import settings
+from django.tasks import task
+lazy from . import postponed
+
+if typing.TYPE_CHECKING:
+    from . import typed
+elif settings.ON:
+    from .nested.daily import refresh as daily
+try:
+    if settings.ON:
+        import blog.tasks.absolute
+except ImportError:
+    pass
+match settings.ON:
+    case True:
+        from . import matched
+        lazy from . import lazily
+    case False:
+        lazy from . import otherwise
+
+def later():
+    if settings.ON:
+        from . import local
+
+@task
+def cleanup():
+    pass
+"""
+
+
+def test_a_tasks_package_decides_about_the_modules_that_it_imports_under_an_if(blog):
+    def modules(is_on):
+        names, _ = deploy({"blog/settings.py": f"{SETTINGS}ON = {is_on}"})
+        return {name.split(".")[2] for name in names}
+
+    always = {"cleanup", "local", "postponed", "typed", "unnamed"}
+    optional = {"absolute", "lazily", "matched", "nested"}
+    Path("src/blog/tasks.py").unlink()
+    Path("src/blog/tasks/nested").mkdir(parents=True)
+    for name in (always | optional | {"otherwise", "nested/daily"}) - {"nested"}:
+        Path(f"src/blog/tasks/{name}.py").write_text(f"from django.tasks import task\n{PERIODIC}")
+    Path("src/blog/tasks/__init__.py").write_text(OPTIONAL_IMPORTS)
+    Path("src/blog/tasks/nested/__init__.py").touch()
+    Path("src/blog/tasks/broken.py").write_text("from . import missing")
+    Path("src/blog/tasks/all.py").write_text("import blog.tasks.cleanup")
+    assert modules(True) == always | optional
+    with alkstore.open("blog.db") as store:
+        job_id = store.queue("default").enqueue({"task": "blog.tasks.cleanup"})
+        assert modules(False) == always | {"otherwise"}
+        assert store.queue("default").get_job(job_id) is None  # cleanup.py has not replaced it
+
+
+def test_only_an_imported_task_drops_its_schedule_while_a_module_is_broken(blog):
+    periodic = f"from django.tasks import task\n{PERIODIC}"
+    named = periodic.replace("schedule=", "name='digest', schedule=")
+    Path("src/blog/tasks.py").unlink()
+    files = {"blog/tasks/plain.py": periodic, "blog/tasks/named.py": named}
+    others = {"blog/tasks/__init__.py": "", "blog/jobs.py": periodic}
+    assert len(deploy(files | others | {"blog/tasks/more.py": "import blog.jobs"})[0]) == 3
+    files = {path: text.replace('schedule="@every 5m"', "") for path, text in files.items()}
+    assert deploy(files | {"blog/tasks/more.py": "import missing, blog.jobs"}) == (
+        ["blog.jobs.refresh"],
+        ["blog.tasks.more"],
+    )
 
 
 def test_the_worker_waits_for_a_busy_database_at_startup(blog):
