@@ -20,10 +20,12 @@ from django.core.management import call_command
 from django.core.wsgi import get_wsgi_application
 from django.db import connection, transaction
 from django.db.backends.signals import connection_created
+from django.db.migrations.recorder import MigrationRecorder
 from django.db.utils import ConnectionHandler
 from django.http import HttpResponse
 from django.urls import path
 
+import alkstore
 from alkstore.django import store
 from alkstore.testing import enqueued
 
@@ -79,6 +81,16 @@ class Requests(unittest.TestCase):
             asyncio.run(get(query))
         assert [driver is drivers[0] for driver in drivers] == [True, True, True, False]
         assert set(enqueued(store, "q")) == {False}
+
+    def test_a_loop_over_iterator_can_write_after_another_connection_has(self):
+        with alkstore.open("site.db") as worker:
+            for _ in range(3):
+                MigrationRecorder(connection).record_applied("shop", "looped")
+            for row in MigrationRecorder.Migration.objects.iterator(chunk_size=1):
+                worker.queue("other").enqueue(None)
+                store.queue("looped").enqueue(row.name)
+                row.save()
+        assert enqueued(store, "looped").count("looped") == 3
 
 
 class WithFile(unittest.TestCase):

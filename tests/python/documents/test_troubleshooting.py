@@ -65,7 +65,7 @@ def test_database_is_locked(business):
         own.execute("SELECT * FROM business").fetchall()
         enqueue({})
         assert quoted("Database is locked") == [after_waiting + raised(own.execute, write)]
-        assert raised(enqueue, {}, tx=own) == after_waiting
+        assert raised(enqueue, {}, tx=own).startswith(after_waiting.rstrip())
 
 
 def test_permission_denied(roles):

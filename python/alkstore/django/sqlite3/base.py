@@ -13,3 +13,5 @@ class DatabaseWrapper(base.DatabaseWrapper):
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
         reuse_connections(self)
+        # While iterator() has rows left to read, a write fails if a worker has written since.
+        self.features.can_use_chunked_reads = False
