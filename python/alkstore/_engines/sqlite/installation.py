@@ -1,11 +1,11 @@
 """Inspects, installs, upgrades or repairs the schema in an SQLite database."""
 
 import re
-import sqlite3
 from functools import cache
 
 from ..inspection import Inspection
 from ..installers import _SQL, SCHEMA_VERSION, installer, parse_version
+from . import sqlite3
 from .errors import primary_code
 
 # Fails, through an invalid JSON path, unless the schema version is the given one. SQLite has no

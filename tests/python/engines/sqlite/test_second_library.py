@@ -18,7 +18,7 @@ from tests.python.helpers.platforms import needs_linux
 
 pytestmark = pytest.mark.skipif(not apsw.using_amalgamation, reason="apsw uses the same library")
 
-ADVICE = r"sqlite_utils\.Database\(sqlite3\.connect\(path\)\)"
+ADVICE = r"uninstall pysqlite3.*sqlite_utils\.Database\(sqlite3\.connect\(path\)\)"
 WRITE = "INSERT INTO business DEFAULT VALUES"
 PAUSE_FACTOR = libraries._PAUSE_FACTOR
 
@@ -121,15 +121,35 @@ def test_searches_take_a_hundredth_of_the_time(business, searches, monkeypatch):
         assert len(searches) == 5 + 10  # the credit, and then one in every 100 ms
 
 
-def test_nothing_is_searched_until_a_second_library_is_imported(business, searches, monkeypatch):
+@pytest.mark.parametrize("module", ["apsw", "pysqlite3.dbapi2"])  # the second remains after a swap
+def test_nothing_is_searched_until_a_second_library_is_imported(
+    business, searches, monkeypatch, module
+):
     for name in libraries.OTHER_LIBRARIES:
         monkeypatch.delitem(sys.modules, name, raising=False)
     with alkstore.open(business) as store:
         store.queue("q").enqueue(1)
         assert searches == []
-        monkeypatch.setitem(sys.modules, "apsw", apsw)  # a late import
+        monkeypatch.setitem(sys.modules, module, apsw)  # a late import
         store.queue("q").enqueue(2)
         assert len(searches) == 1
+
+
+SWAPPED = """
+import sqlite3, sys, types, alkstore
+
+sys.modules["sqlite3"] = types.ModuleType("pysqlite3")  # any use of it fails
+import alkstore.cli.main, alkstore.tasks, alkstore.web.application
+
+app = alkstore.tasks.App(sys.argv[1], name="shop")
+app.task(lambda: print("has run"), name="greet").enqueue()
+app.worker(burst=True, recovery=False).run()
+alkstore.cli.errors.sqlite3.Error, alkstore.web.application.sqlite3.Error
+"""
+
+
+def test_a_store_keeps_its_library_after_a_swap(business):
+    assert subprocess.check_output([sys.executable, "-c", SWAPPED, business]) == b"has run\n"
 
 
 def test_a_second_library_may_use_another_file_or_this_one_in_turn(business, tmp_path):
