@@ -64,6 +64,8 @@ def install(peer: Peer) -> str:
 def copy_node_package() -> None:
     """Put the checkout's npm package beside the peers, whose `pg` it uses."""
     folder = shutil.copytree(ROOT / "node", FOLDER / "alkstore", dirs_exist_ok=True)
+    for name, wanted in json.loads((folder / "package.json").read_text())["dependencies"].items():
+        run("npm", "install", "--silent", "--prefix", FOLDER, f"{name}@{wanted}")
     (folder / "migration.sql").write_text(migration_script("postgres"))
 
 

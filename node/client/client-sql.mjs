@@ -4,29 +4,41 @@ import { quote } from "../database/postgres.mjs";
 
 /** @import { Steps } from "./client.mjs" */
 /** @import { Claim, Int64 } from "../database/database.mjs" */
-/** @typedef {{ [name: string]: string | number | Date }} Arguments The arguments of a SQL call, by name. */
+/** @typedef {{ [name: string]: string | number | Date | Date[] }} Arguments The arguments of a SQL call, by name. */
 /**
  * @typedef {object} ClientSql
  * @property {(args: Arguments, schema: string) => Steps<Int64 | null>} enqueue
  * @property {(payloads: string[], args: Arguments, schema: string) => Steps<Int64[]>} enqueueBatch
  * @property {(queue: string, id: string, schema: string) => Steps<boolean>} cancel
  * @property {(queue: string, id: string, schema: string) => Steps<Record<string, string | null>>} getStatus
+ * @property {(schema: string) => Steps<number>} now The database's Unix time.
+ * @property {(args: Arguments, schema: string) => Steps<void>} setSchedule
+ * @property {(name: string, schema: string) => Steps<boolean>} unschedule
+ * @property {(schema: string) => Steps<Record<string, any>[]>} getSchedules
  * @property {(claim: Claim, schema: string) => Steps<boolean>} ack Throws outside a transaction.
  */
 
 export const STATUS_TIMES = /** @type {const} */ (["created_at", "run_at", "started_at", "ended_at"]);
 const STATUS_VALUES = ["state", "attempts", "error", "progress", "result"].map((name) => `'${name}', CAST(${name} AS text)`);
-/** @param {string} [text] A JSON object of strings. It follows "=", because ORMs' plugins parse text that looks like JSON. */
-const parseStatus = (text = "={}") => JSON.parse(text.slice(1));
+/** @param {string} [text] A JSON object. It follows "=", because ORMs' plugins parse text that looks like JSON. */
+const parseRow = (text = "={}") => JSON.parse(text.slice(1));
+const SCHEDULE_TIMES = ["next_run_at", "last_run_at"];
+const SCHEDULE_VALUES = "'name', name, 'spec', spec, 'queue', queue, 'payload', CAST(payload AS text), 'paused', paused";
 const NO_TRANSACTION = "job.ack needs an open transaction: pass the client or transaction that has the handler's writes, and not a pool.";
+
+/** @type {(value: Arguments[string]) => { text: string, cast: string }} */
+function toPostgres(value) {
+  if (Array.isArray(value)) return { text: `{${value.map((date) => date.toISOString())}}`, cast: "::timestamptz[]" };
+  if (typeof value === "object") return { text: value.toISOString(), cast: "::timestamptz" };
+  return { text: String(value), cast: typeof value === "number" ? "::bigint" : "" };
+}
 
 /** @type {(schema: string, name: string, args: Arguments) => [string, string[]]} */
 function postgresCall(schema, name, args) {
-  /** @param {unknown} value */
-  const castOf = (value) => (typeof value === "string" ? "" : typeof value === "number" ? "::bigint" : "::timestamptz");
-  const named = Object.entries(args).map(([name, value], index) => `${name} => $${index + 1}::text${castOf(value)}`);
-  const values = Object.values(args).map((value) => (typeof value === "object" ? value.toISOString() : String(value)));
-  return [`SELECT job_id::text AS value FROM ${quote(schema)}.${name}(${named.join(", ")}) AS result (job_id)`, values];
+  const values = Object.values(args).map(toPostgres);
+  const named = Object.keys(args).map((name, index) => `${name} => $${index + 1}::text${values[index].cast}`);
+  const text = `SELECT first::text AS value FROM ${quote(schema)}.${name}(${named.join(", ")}) AS result (first)`;
+  return [text, values.map((value) => value.text)];
 }
 
 /** @type {ClientSql} */
@@ -49,7 +61,25 @@ const postgres = {
     const times = STATUS_TIMES.map((name) => `'${name}', date_part('epoch', ${name})::text`);
     const status = `${quote(schema)}.get_status($1::text, $2::text::bigint)`;
     const [text] = yield [`SELECT '=' || json_build_object(${STATUS_VALUES}, ${times}) AS value FROM ${status}`, [queue, id]];
-    return parseStatus(text);
+    return parseRow(text);
+  },
+
+  *now(schema) {
+    return Number((yield [`SELECT date_part('epoch', ${quote(schema)}._now())::text AS value`, []])[0]);
+  },
+
+  *setSchedule(args, schema) {
+    yield postgresCall(schema, "set_schedule", args);
+  },
+
+  *unschedule(name, schema) {
+    return (yield postgresCall(schema, "unschedule", { name }))[0] === "true";
+  },
+
+  *getSchedules(schema) {
+    const times = SCHEDULE_TIMES.map((name) => `'${name}', date_part('epoch', ${name})`);
+    const schedules = `${quote(schema)}.schedules JOIN ${quote(schema)}.schedule_status USING (name) ORDER BY name`;
+    return (yield [`SELECT '=' || json_build_object(${SCHEDULE_VALUES}, ${times}) AS value FROM ${schedules}`, []]).map(parseRow);
   },
 
   // Two statements have the same transaction ID only if neither commits by itself.
@@ -65,9 +95,15 @@ const postgres = {
 
 /** @type {(args: Arguments) => { names: string, places: string, values: string[] }} */
 function sqliteColumns(args) {
-  const places = Object.values(args).map((value) => (typeof value === "string" ? "?" : "CAST(? AS integer)"));
-  const values = Object.values(args).map((value) => String(typeof value === "object" ? toSeconds(value) : value));
+  const places = Object.values(args).map((value) => (typeof value === "string" || Array.isArray(value) ? "?" : "CAST(? AS integer)"));
+  const values = Object.values(args).map(toSqlite);
   return { names: Object.keys(args).join(), places: places.join(), values };
+}
+
+/** @param {Arguments[string]} value */
+function toSqlite(value) {
+  if (Array.isArray(value)) return `[${value.map(toSeconds)}]`;
+  return String(typeof value === "object" ? toSeconds(value) : value);
 }
 
 /** @param {Date} date A job must not start early, and a job for the present must be ready at once. */
@@ -102,7 +138,27 @@ const sqlite = {
     const times = STATUS_TIMES.map((name) => `'${name}', CAST(${name} AS text)`);
     const status = "alkstore_status WHERE queue = ? AND job_id = CAST(? AS integer)";
     const [text] = yield [`SELECT '=' || json_object(${STATUS_VALUES}, ${times}) AS value FROM ${status}`, [queue, id]];
-    return parseStatus(text);
+    return parseRow(text);
+  },
+
+  // biome-ignore lint/correctness/useYield: The clock is this machine's, and after a read, a transaction cannot wait for the write lock.
+  *now() {
+    return Date.now() / 1000;
+  },
+
+  *setSchedule(args) {
+    const { names, places, values } = sqliteColumns(args);
+    yield [`INSERT INTO alkstore_set_schedule(${names}) VALUES (${places}) RETURNING '' AS value`, values];
+  },
+
+  *unschedule(name) {
+    return (yield ["INSERT INTO alkstore_unschedule(name) VALUES (?) RETURNING '' AS value", [name]]).length > 0;
+  },
+
+  *getSchedules() {
+    const times = SCHEDULE_TIMES.map((name) => `'${name}', ${name}`);
+    const schedules = "alkstore_schedules JOIN alkstore_schedule_status USING (name) ORDER BY name";
+    return (yield [`SELECT '=' || json_object(${SCHEDULE_VALUES}, ${times}) AS value FROM ${schedules}`, []]).map(parseRow);
   },
 
   *ack({ queue, job_id, attempt }) {

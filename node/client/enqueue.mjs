@@ -29,9 +29,8 @@ import { CLIENT_SQL } from "./client-sql.mjs";
 
 /** @typedef {Omit<EnqueueOptions, "unique_key" | "idempotency_key" | "idempotency_ttl_s">} EnqueueBatchOptions */
 
-const BATCH_OPTIONS = [
-  "delay_s",
-  "run_at",
+/** The options that a schedule can also store. */
+export const STORED_OPTIONS = [
   "priority",
   "expires_s",
   "max_attempts",
@@ -40,6 +39,7 @@ const BATCH_OPTIONS = [
   "dead_letter_retention_s",
   "serial_key",
 ];
+const BATCH_OPTIONS = ["delay_s", "run_at", ...STORED_OPTIONS];
 const JOB_OPTIONS = [...BATCH_OPTIONS, "unique_key", "idempotency_key", "idempotency_ttl_s"];
 
 /**
@@ -76,7 +76,7 @@ export function enqueueBatch(db, queue, payloads, options = {}) {
 }
 
 /** @type {(queue: string, options: EnqueueOptions, names: string[]) => Arguments} */
-function argumentsOf(queue, options, names) {
+export function argumentsOf(queue, options, names) {
   checkText("queue", queue);
   checkNames(options, [...names, "schema"]);
   /** @type {Arguments} */
@@ -95,7 +95,7 @@ function argumentsOf(queue, options, names) {
 /** @type {(name: string, value: any) => Arguments[string]} A driver would convert other types silently, such as NaN to NULL. */
 function toArgument(name, value) {
   if (name === "run_at") return toDate(value);
-  if (name.endsWith("_key")) checkText(name, value);
+  if (/_key$|^(time_zone|catch_up)$/.test(name)) checkText(name, value);
   else if (!Number.isSafeInteger(value)) throw new TypeError(`Invalid ${name} ${inspect(value, { depth: -1 })}: expected a whole number.`);
   return value;
 }

@@ -31,6 +31,7 @@
  * @typedef {{ claim: Claim, outcome: Outcome }} Settlement
  * @typedef {{ total: number, succeeded: number, dead: number, cancelled: number }} Batch
  * @typedef {{ key: string, parent: string, children: string[], always: boolean }} NewBatch The payloads are JSON text.
+ * @typedef {{ name: string, spec: string, now_s: number, until_s: number, runs_ahead: number }} Calendar
  * @typedef {{ isActive: boolean, end: () => unknown }} Subscription While it is active, the worker's own calls wake it too.
  */
 
@@ -47,6 +48,10 @@
  * @property {(queue: string) => Promise<boolean>} hasBacklog Whether the queue or a tenant has a due job, even one that a limit holds.
  * @property {(queue: string, n: number) => Promise<boolean>} sweep Returns true if more rows may remain.
  * @property {(onError: (name: string, error: unknown) => void) => Promise<boolean>} fireSchedules Returns true if one has fired.
+ * @property {() => Promise<boolean>} mayExtendCalendars Whether the role may make the next three calls.
+ * @property {(within_s?: number) => Promise<string[]>} cronSchedules The names of all, or of those with no next run after `within_s`.
+ * @property {(names: string[]) => Promise<Calendar[]>} shortCalendars Those of the named cron schedules that need more runs.
+ * @property {(name: string, spec: string, times: Date[]) => Promise<unknown>} extendCalendar
  * @property {(claim: Claim) => Promise<string | null>} getProgress
  * @property {(claim: Claim) => Promise<Batch | undefined>} getBatch
  * @property {(claim: Claim) => Promise<(string | null)[]>} childResults

@@ -1,5 +1,6 @@
 // The worker's SQL for PostgreSQL.
 
+import { CRON_PREFIX, MIN_PLAN_S, MIN_RUNS } from "../common/cron.mjs";
 import { BATCH_COUNTS, BATCH_KEY_TTL_S, INHERITED_OPTIONS, MAX_FIRED, MAX_PREFETCH_BYTES, NOTICES } from "./database.mjs";
 
 /** @import { Database } from "./database.mjs" */
@@ -123,6 +124,32 @@ export function postgres(pool, listener, schemaName) {
 
     // The database stores the error of a single schedule.
     fireSchedules: async () => (await mayFire()) && (await select("job_id", "fire_schedules", { n: MAX_FIRED })).length > 0,
+
+    mayExtendCalendars: () =>
+      evaluate(
+        "has_function_privilege($1, 'EXECUTE') AND has_table_privilege($2, 'SELECT') AND has_table_privilege($3, 'SELECT')",
+        `${schema}.extend_calendar(text, text, timestamptz[], anycompatible)`,
+        `${schema}.schedules`,
+        `${schema}.schedule_details`,
+      ),
+
+    async cronSchedules(within_s) {
+      const isSoon = `next_run_at NOT BETWEEN (SELECT ${schema}._now() + make_interval(secs => $1)) AND '9998-01-01'`;
+      const sql = `SELECT name FROM ${schema}.schedules WHERE spec LIKE '${CRON_PREFIX}%' AND ($1::float8 IS NULL OR ${isSoon})
+        AND ${lockTimeout} ORDER BY next_run_at`;
+      return (await pool.query(sql, [within_s])).map((row) => row.name);
+    },
+
+    shortCalendars(names) {
+      const sql = `WITH calendar AS MATERIALIZED (
+          SELECT name, spec, runs_ahead::float8, date_part('epoch', planned_until) AS until_s, date_part('epoch', ${schema}._now()) AS now_s
+          FROM ${schema}.schedules JOIN ${schema}.schedule_details USING (name) WHERE name = ANY ($1) AND ${lockTimeout})
+        SELECT * FROM calendar WHERE spec LIKE '${CRON_PREFIX}%' AND (runs_ahead < ${MIN_RUNS} OR until_s < now_s + ${MIN_PLAN_S})`;
+      return pool.query(sql, [names]);
+    },
+
+    extendCalendar: (name, spec, times) =>
+      select("value", "extend_calendar", { name, spec, run_times: times.map((time) => time.toISOString()) }),
 
     getProgress: async ({ queue, job_id }) => (await select("progress::text", "get_status", { queue, job_id }))[0]?.progress ?? null,
 

@@ -1,6 +1,7 @@
 // The worker's SQL for SQLite.
 
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
+import { CRON_PREFIX, MIN_PLAN_S, MIN_RUNS } from "../common/cron.mjs";
 import { Periodic } from "../common/waiting.mjs";
 import { BATCH_COUNTS, BATCH_KEY_TTL_S, INHERITED_OPTIONS, MAX_FIRED, MAX_PREFETCH_BYTES, NOTICES } from "./database.mjs";
 import { all, insert, isTransient } from "./sqlite-connection.mjs";
@@ -86,6 +87,24 @@ export function sqlite(file) {
       }
       return due.length > 0;
     },
+
+    mayExtendCalendars: async () => true,
+
+    async cronSchedules(within_s) {
+      const isSoon = "next_run_at NOT BETWEEN (SELECT now + ? FROM __alkstore_clock) AND unixepoch('9998-01-01')";
+      const sql = `SELECT name FROM alkstore_schedules WHERE spec GLOB '${CRON_PREFIX}*' AND (? IS NULL OR ${isSoon}) ORDER BY +next_run_at`;
+      return (await file.read(sql, within_s ?? null, within_s ?? null)).map((row) => row.name);
+    },
+
+    shortCalendars(names) {
+      const sql = `SELECT name, spec, CAST(runs_ahead AS float) AS runs_ahead, CAST(planned_until AS float) AS until_s, CAST(now AS float) AS now_s
+        FROM alkstore_schedules JOIN alkstore_schedule_details USING (name), __alkstore_clock
+        WHERE name IN (SELECT value FROM json_each(?)) AND spec GLOB '${CRON_PREFIX}*'
+          AND (runs_ahead < ${MIN_RUNS} OR planned_until < now + ${MIN_PLAN_S})`;
+      return file.read(sql, JSON.stringify(names));
+    },
+
+    extendCalendar: (name, spec, times) => call("extend_calendar", { name, spec, run_times: times.map((time) => time.getTime() / 1000) }),
 
     async getProgress({ job_id }) {
       return (await file.read("SELECT progress FROM alkstore_status WHERE job_id = ?", job_id))[0]?.progress ?? null;

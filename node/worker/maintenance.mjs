@@ -2,12 +2,9 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Periodic } from "../common/waiting.mjs";
-
-/** @import { Database } from "../database/database.mjs" */
-/** @typedef {{ log: import("./log.mjs").Log, wake: () => void }} Member */
+import { Scheduler } from "./scheduler.mjs";
 
 const CHECK_IN_MS = 10_000;
-const SCHEDULES_MS = 1000;
 const SWEEP_ROWS = 1000;
 
 export class Maintenance {
@@ -33,9 +30,9 @@ export class Maintenance {
     this.#scheduler = settings.schedules ? Scheduler.join(db, this.#member) : undefined;
   }
 
-  /** Waits for a sweep or a firing that is under way, because either can make a job ready. */
+  /** Waits for the work that is under way. It can make a job ready, and a shutdown would cut it short. */
   async settled() {
-    await Promise.all([this.#sweeps.current, this.#scheduler?.firings.current]);
+    await Promise.all([this.#sweeps.current, this.#scheduler?.settled()]);
   }
 
   /** Check-ins continue until the last job has ended. */
@@ -72,45 +69,6 @@ export class Maintenance {
       const startedAt = performance.now();
       if (!(await db.sweep(queue, SWEEP_ROWS))) return;
       await sleep(performance.now() - startedAt); // On SQLite, this lets other writers take the lock.
-    }
-  }
-}
-
-/** Fires the schedules of all queues, once for all workers that share a database. */
-class Scheduler {
-  /** @type {Map<Database, Scheduler>} */
-  static #running = new Map();
-  #db;
-  #members;
-
-  /** @type {(db: Database, member: Member) => Scheduler} */
-  static join(db, member) {
-    const scheduler = Scheduler.#running.getOrInsertComputed(db, () => new Scheduler(db, member));
-    scheduler.#members.add(member);
-    return scheduler;
-  }
-
-  /** @param {Database} db @param {Member} first */
-  constructor(db, first) {
-    this.#db = db;
-    this.#members = new Set([first]);
-    this.firings = new Periodic(SCHEDULES_MS, () => this.#fire());
-  }
-
-  /** @param {Member} member */
-  async leave(member) {
-    this.#members.delete(member);
-    if (this.#members.size > 0) return;
-    Scheduler.#running.delete(this.#db);
-    await this.firings.stop();
-  }
-
-  async #fire() {
-    const [{ log }] = this.#members;
-    try {
-      if (await this.#db.fireSchedules((name, error) => log.failure(name, error))) for (const { wake } of this.#members) wake();
-    } catch (error) {
-      log.failure("fire_schedules", error);
     }
   }
 }

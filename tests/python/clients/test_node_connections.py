@@ -14,7 +14,7 @@ import pytest
 from alkstore._engines.installers import installer
 from tests.harness.pgbouncer import PgBouncer
 from tests.harness.server import Server
-from tests.python.clients.example_workers import EXAMPLES, ExampleWorker
+from tests.python.clients.example_workers import EXAMPLES, NODE_MODULES, ExampleWorker
 from tests.python.helpers.languages import output
 from tests.python.helpers.nodejs import add_package, section, snippet
 from tests.python.helpers.tiers import on_postgres, on_sqlite
@@ -135,6 +135,7 @@ def test_a_path_is_refused(run):
 @on_sqlite
 def test_the_typescript_example_needs_no_driver_for_sqlite(tmp_path, target, webhooks, receiver):
     add_package(shutil.copytree(EXAMPLES / "typescript", tmp_path / "typescript"))
+    (tmp_path / "typescript/node_modules/croner").symlink_to(NODE_MODULES / "croner")
     command = ["node", tmp_path / "typescript/worker.mts"]
     job_id = webhooks.enqueue({"url": receiver.url, "body": "hello"})
     with ExampleWorker("typescript", command, target, tmp_path / "log") as worker:

@@ -101,6 +101,7 @@ model account {
 }"""
 PROGRAM = """
 import { cancel as cancelJob, enqueueBatch, getStatus } from "alkstore";
+import { getSchedules, schedule, unschedule } from "alkstore";
 const dbOf = (tx) => (%s);
 const commit = (run) => transaction((tx) => run(dbOf(tx)));
 const rollBack = (run) => assert.rejects(transaction(async (tx) => {
@@ -123,6 +124,14 @@ await commit(async (db) => {
   for (const each of [first, second]) assert.equal(await cancelJob(db, "batch", each), true);
   assert.equal(await cancelJob(db, "batch", first), false);
   assert.equal((await getStatus(db, "batch", first)).state, "unknown");
+});
+await rollBack((db) => schedule(db, "lost", "@daily", "q", 1));
+await commit(async (db) => {
+  await schedule(db, "$1?", "0 9 ? * 1#2", "q", payload, { time_zone: "Asia/Kolkata" });
+  const [{ next_run_at, ...stored }, lost] = await getSchedules(db);
+  assert.deepEqual([stored.name, stored.payload, lost], ["$1?", payload, undefined]);
+  assert.match(next_run_at.toUTCString(), /^Mon.* 03:30:00/);
+  assert.deepEqual([await unschedule(db, "$1?"), await unschedule(db, "$1?")], [true, false]);
 });
 await drain(async (job) => {
   assert.deepEqual([job.job_id, job.data], [id, payload]);

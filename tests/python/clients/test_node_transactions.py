@@ -1,7 +1,6 @@
-"""Calls on the application's own connection, and the cron recipe. See also test_node_orms.py."""
+"""Calls on the application's own connection. See also test_node_orms.py."""
 
 from datetime import UTC, datetime
-from zoneinfo import ZoneInfo
 
 import pytest
 
@@ -286,14 +285,3 @@ def test_the_guide_debounces_finds_moves_and_cancels_a_job_by_its_key(run_node, 
         {cancel}"""
     assert run_node(code) == ("[ 'latest' ] 60\n", "")
     assert select("payload::text", "jobs ORDER BY job_id") == [('"started"',), ('"other"',)]
-
-
-@on_postgres
-def test_the_guides_cron_recipe_plans_each_run_once(run_node, select):
-    for _ in range(2):
-        assert run_node(POOL + snippet("Run a job on a cron schedule")) == ("", "")
-    times = [
-        time.astimezone(ZoneInfo("Europe/Berlin")) for (time,) in select("run_at", "planned_runs")
-    ]
-    assert len(times) == len(set(times)) == 1000
-    assert {(time.hour, time.weekday()) for time in times} == {(9, day) for day in range(5)}

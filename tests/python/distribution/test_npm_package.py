@@ -63,6 +63,7 @@ TYPED = """
 import { Decline, Fail, type Handler, Job, type Options, Snooze, work } from "alkstore";
 import { enqueue, type EnqueueOptions, type Logger, Retry } from "alkstore";
 import { cancel, type Client, enqueueBatch, getStatus, install, type Status } from "alkstore";
+import { getSchedules, type Schedule, schedule, type ScheduleOptions, unschedule } from "alkstore";
 
 const handle: Handler = async (job: Job, signal: AbortSignal) => {
   const numbers: number[] = [job.priority, job.counted_attempt, job.max_attempts, job.timeout_s];
@@ -90,6 +91,11 @@ const done: Promise<boolean> = cancel({ sqlite: (a, b) => tx.query(a, b) }, "ema
 // @ts-expect-error
 enqueue(tx, "emails", {});
 install(() => connection).then(() => enqueue(orm, "emails", {}));
+const timing: ScheduleOptions = { time_zone: "UTC", catch_up: "all", unique_key: "a" };
+schedule(orm, "digest", "@daily", "emails", {}, timing).then(() => unschedule(orm, "digest"));
+// @ts-expect-error
+schedule(connection, "digest", "@daily", "emails", {}, { idempotency_key: "a" });
+const schedules: Schedule[] = getSchedules(connection);
 
 work<{ to: string }>("postgresql://localhost/app", "emails", (job) => job.data.to.length, {
   onError: (error, job) => console.log(error, job?.job_id),
@@ -155,9 +161,9 @@ def projects(tarball: Path, tmp_path_factory: pytest.TempPathFactory) -> dict[st
 
 @pytest.fixture
 def project(projects: dict[str, Path], tmp_path: Path) -> Path:
-    """A project that has only the package."""
-    package = "node_modules/alkstore"
-    shutil.copytree(projects["sqlite"] / package, tmp_path / "project" / package)
+    """A project that has only the package and its dependency."""
+    for package in ("node_modules/alkstore", "node_modules/croner"):
+        shutil.copytree(projects["sqlite"] / package, tmp_path / "project" / package)
     return tmp_path / "project"
 
 
@@ -194,7 +200,8 @@ def test_the_tarball_has_the_worker_its_types_and_the_migrations(tarball: Path, 
     assert [name for name, source in sources.items() if files[name] != source.read_bytes()] == []
     manifest = json.loads(files["package.json"])
     assert manifest["version"] == alkstore.__version__
-    assert not {"dependencies", "devDependencies", "scripts"} & set(manifest)
+    assert list(manifest["dependencies"]) == ["croner"]
+    assert not {"devDependencies", "scripts"} & set(manifest)
 
 
 def test_no_command_fetches_the_name_from_a_registry() -> None:
