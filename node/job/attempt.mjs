@@ -182,12 +182,14 @@ export class Attempt {
       this.#log(`declined: ${error}`);
       return;
     }
+    const counted = outcome === "retry" && this.#job.isLastAttempt ? "fail" : outcome;
     if (outcome !== "ack") {
-      this.#log(`attempt ${this.#lease.job.attempt} failed: ${error}`);
+      const { job_id, attempt, counted_attempt, queue } = this.#lease.job;
+      if (counted !== "fail" || this.#lease.isLost) this.#log(`attempt ${attempt} failed: ${error}`);
+      else this.#context.log.error(`job ${job_id}: failed permanently after attempt ${counted_attempt}: ${error}`, queue);
       this.#context.log.callOnError(thrown, this.#job);
     }
     const waitedMs = Math.max(0, this.#lease.job.waited_s * 1000) + (this.#startedAt - this.#lease.receivedAt);
-    const counted = outcome === "retry" && this.#job.isLastAttempt ? "fail" : outcome;
     this.#context.statistics.record(this.#job.task ?? "", counted, Math.round(tookMs), Math.round(waitedMs));
   }
 

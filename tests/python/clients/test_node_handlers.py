@@ -110,19 +110,43 @@ def test_a_long_error_keeps_its_stack_and_cause_and_the_log_stays_safe(run_node,
 
 @on_sqlite
 def test_the_logger_gets_every_message_and_cannot_break_the_worker(run_node, webhooks):
-    failing, _ = webhooks.enqueue_batch([1, 2])
+    failing, _ = webhooks.enqueue_batch([1, 2], max_attempts=2)
     code = """
         const logger = {
           lines: [],
           warn(text) { this.lines.push(text); },
           error() { throw new Error("the log is full"); },
         };
-        await drain((job) => (job.payload === "1" ? new Fail("no") : cancel(job)), { logger });
+        const retry = new Retry("no", { delay_s: 60 });
+        await drain((job) => (job.payload === "1" ? retry : cancel(job)), { logger });
         console.log(...logger.lines);
         await assert.rejects(drain(() => {}, { logger: console.log }), /Invalid logger/);"""
     printed, log = run_node(code)
     assert printed == f"queue webhooks: job {failing}: attempt 1 failed: no\n"
     assert re.fullmatch(r"queue webhooks: job \d+: ack refused, .*\n", log)
+
+
+@on_sqlite
+def test_only_a_death_is_logged_as_an_error(run_node, store):
+    queue = store.queue("webhooks", max_attempts=2, backoff_base_s=0)
+    for payload in ("retry", "fail", "cancel"):
+        queue.enqueue(payload)
+    code = """
+        const logger = { warn: console.log, error: console.error };
+        await drain(async (job) => {
+          if (job.data === "retry") throw job.attempt === 1n ? new Snooze(0) : new Retry("again");
+          if (job.data === "cancel") {
+            await cancel(job);
+            await job.setProgress(1).catch(() => {});
+          }
+          throw new Fail("no");
+        }, { logger });"""
+    warnings, errors = run_node(code)
+    assert sorted(line for line in errors.splitlines() if "refused" not in line) == [
+        "queue webhooks: job 1: failed permanently after attempt 2: again",
+        "queue webhooks: job 2: failed permanently after attempt 1: no",
+    ]
+    assert "job 1: attempt 2 failed: again" in warnings
 
 
 @on_sqlite

@@ -1,5 +1,6 @@
 """The previous release's npm package keeps running through an upgrade of the schema."""
 
+import re
 import shutil
 import subprocess
 
@@ -96,7 +97,7 @@ def test_the_previous_worker_and_producer_keep_running_after_an_upgrade(engine, 
             worker.terminate()
         log = worker.stdout.read()
     assert worker.returncode == 0
-    errors = [line.partition("attempt 1 failed: ")[2] for line in log.splitlines()]
+    errors = [re.sub(r".*attempt 1( failed)?: ", "", line) for line in log.splitlines()]
     assert sorted(errors) == ["again", "never"], log
     assert [each.state for each in ended] == ["succeeded"] * 2 + ["dead"] + ["succeeded"] * 4
     assert [each.result for each in ended[-2:]] == [[1, [7]], 7]
