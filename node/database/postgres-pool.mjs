@@ -20,6 +20,9 @@ const LOGIN_REFUSED = [
   /no such (database|user)|(role|database) ".*" does not exist|[Tt]enant.*not found|user not found/,
   /No pool configured|unsupported startup parameter/,
 ];
+// The codes of an untrusted certificate, a failed handshake and a bad key or file, and the refusals of a server or PgBouncer.
+const TLS_CODES = /CERT|CRL|^UNABLE_TO_|^INVALID_(CA|PURPOSE)$|^ERR_(TLS|O?SSL)_|^EISDIR$/;
+const TLS_REFUSED = /does not support SSL|SSL required/;
 const SESSION_CHANGED = /^(26000|42P05)$/; // A prepared statement is missing, or exists already.
 
 // The application may have changed pg's parsers, for example to round each bigint to a number. These are those of bool and float8.
@@ -46,6 +49,7 @@ export class PostgresPool {
   #calls;
   #listening;
   #turns;
+  #hasConnected = false;
 
   /** @param {Awaited<ReturnType<typeof loadDriver>>} pg @param {PostgresSettings} given */
   constructor(pg, given) {
@@ -64,6 +68,9 @@ export class PostgresPool {
     };
     this.#pg = pg;
     this.#calls = guard(new pg.Pool({ ...settings, max, query_timeout: 0 }));
+    this.#calls.once("connect", () => {
+      this.#hasConnected = true;
+    });
     timeOutAfterSilence(this.#calls, timeoutMs);
     this.#listening = guard(new pg.Pool({ ...settings, max: 1 })); // A pg.Client would ignore settings such as `onConnect`.
     this.#turns = new Semaphore(max - 1, settings.connectionTimeoutMillis);
@@ -113,6 +120,7 @@ export class PostgresPool {
   isTransient(error) {
     if (error instanceof PasswordError) return true;
     if (LOGIN_REFUSED.some((pattern) => pattern.test(String(error)))) return false;
+    if (isTlsError(error)) return this.#hasConnected; // Settings that have worked will work again after a certificate's renewal.
     // Network errors and timeouts have no SQLSTATE. An invalid URL is a TypeError.
     return error instanceof this.#pg.DatabaseError ? TRANSIENT_STATES.test(error.code ?? "") : !(error instanceof TypeError);
   }
@@ -121,11 +129,13 @@ export class PostgresPool {
     const disconnect = () => {
       for (const client of this.#clients) socketOf(client).destroy();
     };
-    const timer = setTimeout(disconnect, CLOSE_MS);
+    setTimeout(disconnect, CLOSE_MS).unref(); // The pools forget a client that has failed to load its key, and leave it connected.
     await Promise.all([this.#calls.end(), this.#listening.end()]);
-    clearTimeout(timer);
   }
 }
+
+/** @param {any} error The only files that pg opens are the certificates and the key that a URL names. */
+const isTlsError = (error) => TLS_CODES.test(error?.code) || error?.syscall === "open" || TLS_REFUSED.test(error?.message);
 
 /** @type {(settings: PostgresSettings, name: string) => number} Like pg, this takes text, as from an environment variable. */
 function timeoutOf(settings, name) {

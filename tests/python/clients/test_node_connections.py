@@ -217,6 +217,45 @@ def test_the_guides_settings_use_tls_and_survive_a_failing_password_function(run
 
 
 @on_postgres
+def test_a_tls_error_ends_a_worker_only_before_its_first_connection(run):
+    with Server(settings={"authentication_timeout": "600"}) as server:
+        server.psql("CREATE DATABASE app; CREATE ROLE worker SUPERUSER LOGIN PASSWORD 'secret'")
+        server.psql(installer("postgres"), database="app")
+        certificate = require_tls_and_passwords(server)
+        code = """
+            import { copyFileSync, writeFileSync } from "node:fs";
+            const { CERTIFICATE, PORT } = process.env, root = `${import.meta.dirname}/root.crt`;
+            const url = `postgresql://worker:secret@localhost:${PORT}/app?sslmode=verify-full`;
+            const trusting = `${url}&sslrootcert=${root}`;
+            const options = { burst: true, logger: { warn() {}, error() {} } };
+            const fails = (url, error) => assert.rejects(runJobs(url, 1, () => {}, options), error);
+            await fails(`${target}?sslmode=verify-full`, /does not support SSL/);
+            await fails(url, /self-signed certificate/);
+            await fails(trusting, /ENOENT/);
+            copyFileSync(CERTIFICATE, root);
+            await fails(`${trusting}&sslkey=${root}`, /DECODER|PEM/);
+
+            const admin = new pg.Client(trusting);
+            await admin.connect();
+            await runJobs(trusting, 1, (job) => console.log(job.data), {
+              listen: false,
+              pollMs: 20,
+              logger: { warn() {}, error(text) {
+                if (!/self-signed/.test(text)) return;
+                copyFileSync(CERTIFICATE, root);
+                enqueue(admin, "webhooks", "renewed");
+              } },
+              async onReady() {
+                writeFileSync(root, "");
+                await admin.query(`SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+                  WHERE datname = 'app' AND pid <> pg_backend_pid()`);
+              },
+            });
+            await admin.end();"""
+        assert run(code, PORT=str(server.port), CERTIFICATE=str(certificate)) == ("renewed\n", "")
+
+
+@on_postgres
 def test_every_connection_has_the_settings(run, webhooks):
     webhooks.enqueue(1)
     code = """
