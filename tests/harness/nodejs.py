@@ -1,11 +1,10 @@
-"""Checks the Node.js on PATH. `python3 -m tests.harness.nodejs` fails if it is missing or too old.
+"""Checks the Node.js on PATH for the benchmarks, as `make check-node` does without Python.
 
 Debian's package is too old, so tests.harness.system_packages does not install it.
 """
 
 import shutil
 import subprocess
-import sys
 
 MAJOR = 26
 
@@ -26,7 +25,3 @@ def problem() -> str | None:
         f"This command needs Node.js {MAJOR} or later and npm on PATH, but {found}. "
         "Install them from https://nodejs.org/en/download."
     )
-
-
-if __name__ == "__main__":
-    sys.exit(problem())
