@@ -285,3 +285,11 @@ def test_the_guide_debounces_finds_moves_and_cancels_a_job_by_its_key(run_node, 
         {cancel}"""
     assert run_node(code) == ("[ 'latest' ] 60\n", "")
     assert select("payload::text", "jobs ORDER BY job_id") == [('"started"',), ('"other"',)]
+
+
+@on_postgres
+def test_the_guide_counts_and_lists_jobs(run_node, store, roles):
+    store.queue("emails").enqueue_batch(["a", "b"])
+    code = POOL + snippet("Count and list jobs")
+    code += "console.log(counts.rows[0].ready, ...jobs.rows.map((job) => job.payload));"
+    assert run_node(code, target=roles.create("viewer")) == ("2 a b\n", "")
