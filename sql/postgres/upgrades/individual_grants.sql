@@ -113,7 +113,8 @@ BEGIN
       ('{0, 34, 0}', 'SELECT ON', '_held_by_keys', '{claim}'),
       ('{0, 35, 0}', 'EXECUTE ON FUNCTION', 'end_claims', '{run_jobs}'),
       ('{0, 35, 0}', 'EXECUTE ON FUNCTION', 'get_job', '{run_jobs}'),
-      ('{0, 35, 0}', 'EXECUTE ON FUNCTION', 'check_in_tasks', '{run_jobs}')
+      ('{0, 35, 0}', 'EXECUTE ON FUNCTION', 'check_in_tasks', '{run_jobs}'),
+      ('{0, 36, 0}', 'EXECUTE ON FUNCTION', '_recover_jobs', '{run_jobs}')
       -- End of generated lines
     ) n (since, privilege, item, held) ON g.name = ANY (n.held::text[])
     WHERE g.privilege IN ('SELECT', 'EXECUTE') AND current_setting('alkstore.upgrade_from')::int[] < n.since::int[]

@@ -85,3 +85,11 @@ def test_a_job_is_left_to_its_handler_until_the_session_ends(site):
     site.sql(f"SELECT id FROM alkstore._job WHERE id = {job_id} FOR UPDATE")  # waits for the node
     run_jobs(site, "dead")
     assert effects(site, "dead") == [2]
+
+
+def test_a_job_that_was_interrupted_twice_backs_off(site):
+    enqueue(site, "twice", "SELECT")
+    for call in ("claim", "end_claims", "claim"):
+        site.sql(f"SELECT alkstore.{call}('twice', 'sql:twice')")
+    run_jobs(site, "twice")
+    assert site.sql("SELECT condition FROM alkstore.jobs WHERE queue = 'twice'") == [("delayed",)]

@@ -22,7 +22,8 @@ SELECT is(
   '{}', '[lint] a function that uses dynamic SQL sets its search_path and is not SECURITY DEFINER');
 SELECT is(
   ARRAY(SELECT name FROM functions WHERE private AND definer <> trigger ORDER BY 1),
-  '{_doctor_jobs}', '[lint] the only private SECURITY DEFINER functions are the one that doctor calls and the trigger functions');
+  '{_doctor_jobs,_recover_jobs}',
+  '[lint] the only private SECURITY DEFINER functions are those that doctor and run_jobs call, and the trigger functions');
 SELECT is(
   ARRAY(SELECT name FROM functions WHERE language NOT IN ('sql', 'plpgsql') ORDER BY 1),
   '{}', '[lint] every function is written in SQL or PL/pgSQL');

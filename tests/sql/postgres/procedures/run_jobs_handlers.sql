@@ -1,6 +1,6 @@
 -- Handlers of run_jobs that settle their own job or change the role, and the claims that an ended call has left.
 \ir _setup.sql
-SELECT plan(18);
+SELECT plan(22);
 
 -- The handler records its job, and then runs the statements in the payload.
 CREATE TABLE effects (id serial, queue text, job_id bigint, attempt bigint);
@@ -94,6 +94,35 @@ SELECT is(
 SELECT is(
   summary('left'), '0|dead max attempts exceeded,processing|2 0 0',
   '[run-jobs-recovery] the lost attempt counts, and other workers keep their claims');
+
+SELECT add('backlog', 'SELECT');
+SELECT alkstore.claim('backlog', 'sql:backlog');
+SELECT add('backlog', 'SELECT') FROM generate_series(1, 2);
+CALL alkstore.run_jobs('backlog', 'handle', until_idle => true);
+SELECT is(
+  ARRAY(SELECT attempt FROM effects WHERE queue = 'backlog' ORDER BY id), '{2,1,1}',
+  '[run-jobs-recovery] a job that was interrupted once does not wait for the end of a backlog');
+
+-- Each of these jobs is interrupted twice. The second lease of `slow` has expired, and `stopped` is cancelled.
+SELECT add('again', 'SELECT', serial_key => 'k'), add('slow', 'SELECT'), add('spent', 'SELECT', 2);
+SELECT add('stopped', 'SELECT', serial_key => 'k') AS stopped \gset
+SELECT alkstore.claim(q, 'w'), alkstore.end_claims(q, 'w'), alkstore.claim(q, 'sql:' || q)
+FROM unnest('{again,slow,spent,stopped}'::text[]) q;
+SELECT add('again', 'SELECT', serial_key => 'k'), add('again', 'SELECT'), add('stopped', 'SELECT', serial_key => 'k');
+SELECT alkstore.end_claims('slow', 'sql:slow'), alkstore.cancel('stopped', :stopped);
+UPDATE alkstore._job SET backoff_base_s = 1 WHERE queue = 'slow';
+SELECT format('CALL alkstore.run_jobs(%L, ''handle'', until_idle => true)', q) FROM unnest('{again,slow,spent,stopped}'::text[]) q \gexec
+SELECT is(
+  summary('again'), '1|delayed the job was interrupted again, and may be ending the session of run_jobs,waiting|1 0 0',
+  '[run-jobs-recovery] a job that is interrupted again backs off, and keeps its serial key');
+SELECT is(
+  ARRAY(
+    SELECT extract(epoch FROM run_at - created_at) BETWEEN b.low AND 2 * b.low + 60
+    FROM (VALUES ('slow', 150), ('again', 600)) b (queue, low) JOIN alkstore.jobs USING (queue) WHERE attempts = 2),
+  '{t,t}', '[run-jobs-recovery] the backoff has a base of at least 150 seconds, and also follows an expired lease');
+SELECT is(
+  ARRAY[summary('spent'), summary('stopped')], '{0|dead max attempts exceeded|0 0 0,1|1 0 0}',
+  '[run-jobs-recovery] a job without attempts is dead-lettered instead, and a cancelled one frees its key');
 SELECT is_empty(
   $$SELECT FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid()$$, '[run-jobs-recovery] a call leaves no advisory lock');
 \ir _teardown.sql
