@@ -136,6 +136,17 @@ def test_a_handler_ships_postpones_or_fails_an_order(shop):
     assert column(shop, jobs) == ["shipping 2 delayed", "shipping 3 dead", "parcels 1 ready"]
 
 
+def test_a_handler_cancels_its_job_with_the_listed_grants(roles, admin):
+    [row] = re.findall(r"\| \[An application in SQL.*", (DOCS / "operations/roles.md").read_text())
+    admin.execute("""
+        CREATE FUNCTION handle(json, text, bigint, bigint) RETURNS boolean
+        LANGUAGE sql AS 'SELECT alkstore.cancel($2, $3)'""")
+    enqueue(admin)
+    with connect(roles.create(*re.findall(r"`grant_(\w+)`", row))) as application:
+        application.execute(RUN)
+    assert column(admin, "SELECT retry_error FROM alkstore.jobs") == []
+
+
 def test_a_role_without_grants_on_alkstore_orders_and_approves(shop, roles):
     with connect(roles.create()) as clerk:
         grant(shop, "USAGE ON SCHEMA shop", clerk)
