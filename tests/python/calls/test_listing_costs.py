@@ -7,7 +7,7 @@ import psycopg
 import pytest
 
 from alkstore._calls import Round, listings
-from tests.python.helpers.tiers import on_sqlite
+from tests.python.helpers.tiers import on_postgres, on_sqlite
 
 
 def cost(target, listing):
@@ -32,6 +32,13 @@ def cost(target, listing):
     with closing(connection):
         jobs = listing(execute)
     return sum(costs), len(jobs)
+
+
+def fetched(connection, table):
+    """Return how many rows of a table the transaction has read."""
+    query = """
+        SELECT seq_tup_read + idx_tup_fetch FROM pg_stat_xact_user_tables WHERE relname = %s"""
+    return connection.execute(query, [table]).fetchone()[0]
 
 
 @pytest.mark.slow
@@ -104,6 +111,49 @@ def test_finished_jobs_cost_the_same_when_another_tenant_has_ten_times_as_many(s
     assert [found for _, found in after] == [5] * 12 + [0]
     for (few, _), (many, _) in zip(before, after, strict=True):
         assert many <= 2 * few + 10
+
+
+@pytest.mark.slow
+@pytest.mark.sync_only
+@on_postgres
+def test_finished_jobs_cost_the_same_when_one_of_many_tenants_has_ten_times_as_many(store, target):
+    """The planner expects the average tenant, which has fewer jobs than a page."""
+    queue = store.queue("q")
+    queue.set_history(3600)
+
+    def finish(tenant, count):
+        queue.tenant(tenant).enqueue_batch([{"task": "t"}] * count)
+        queue.tenant(tenant).ack_batch(queue.tenant(tenant).claim_batch("w", count))
+
+    def rows_read(added, task):
+        finish("big", added)
+        with store.transaction() as tx:
+            tx.connection.execute("ANALYZE")
+        with psycopg.connect(target) as connection:
+            assert len(queue.finished_jobs(task=task, tx=connection)) == 100
+            return fetched(connection, "_attempt")
+
+    for tenant in range(200):
+        finish(tenant, 1)
+    few = rows_read(500, None)
+    assert max(rows_read(4500, None), rows_read(1, "t")) <= 1.5 * few
+
+
+@pytest.mark.slow
+@pytest.mark.sync_only
+@on_postgres
+@pytest.mark.parametrize("plan", ["force_custom_plan", "force_generic_plan"])
+def test_a_count_reads_only_the_jobs_of_its_queue(store, target, plan):
+    store.queue("q-bulk").enqueue_batch(range(10_000))
+    queue = store.queue("q")
+    for source in (queue, queue.tenant("a")):
+        source.enqueue_batch(range(10))
+    with store.transaction() as tx:
+        tx.connection.execute("ANALYZE")
+    with psycopg.connect(target, prepare_threshold=0) as connection:
+        connection.execute(f"SET plan_cache_mode = {plan}")
+        assert queue.get_counts(tx=connection).ready == 20
+        assert fetched(connection, "_job") < 100
 
 
 @on_sqlite

@@ -3,7 +3,7 @@
 from inspect import unwrap
 from typing import Any
 
-from ..._calls import Call, views
+from ..._calls import Call, listings
 from ..._calls.arguments import integer, split_tenant
 from ..._calls.methods import call_method
 from ..._calls.status import STATUS_COLUMNS, Counts, Status, to_status
@@ -33,8 +33,7 @@ class TenantlessQueue(Queue[Tx]):
 
     @call_method
     def get_counts(self, *, tx: Tx | None = None) -> Call[Counts]:
-        call = views.queue_rows(self._calls, "queue_stats", Counts._fields, self.name)
-        return call.then(lambda rows: Counts(*rows[0]) if rows else Counts()).within(tx)
+        return listings.counts(self._calls, self.name, with_tenants=False).within(tx)
 
     def _with_tenants(self, method: str, job_id: int, tx: Tx | None) -> Call[Any]:
         """Describe the call of a `Queue` method, without executing it."""
