@@ -47,8 +47,10 @@ BEGIN
   INTO status
   FROM (
     SELECT * FROM (
-      SELECT 1 AS rank, j.queue, CASE WHEN j.claim_expires_at >= moment THEN 'running' ELSE 'waiting' END AS state, j.attempts,
-        j.created_at, j.run_at, j.claimed_at AS started_at, NULL::timestamptz AS ended_at, j.retry_error AS error
+      SELECT 1 AS rank, j.queue,
+        CASE WHEN j.claim_expires_at >= moment OR j.claim_expires_at IS NOT NULL
+          AND (SELECT alkstore._running_handlers()) ? hashtextextended('alkstore.run_jobs', j.id)::text THEN 'running' ELSE 'waiting' END AS state,
+        j.attempts, j.created_at, j.run_at, j.claimed_at AS started_at, NULL::timestamptz AS ended_at, j.retry_error AS error
       FROM alkstore._job j WHERE j.id = get_status.job_id AND get_status.job_id > 0  -- not a stand-in (queue/stand_ins.sql)
       UNION ALL
       SELECT 2, d.queue, 'dead', d.attempts, d.created_at, d.run_at, d.claimed_at, d.died_at, d.last_error

@@ -114,7 +114,9 @@ BEGIN
       ('{0, 35, 0}', 'EXECUTE ON FUNCTION', 'end_claims', '{run_jobs}'),
       ('{0, 35, 0}', 'EXECUTE ON FUNCTION', 'get_job', '{run_jobs}'),
       ('{0, 35, 0}', 'EXECUTE ON FUNCTION', 'check_in_tasks', '{run_jobs}'),
-      ('{0, 36, 0}', 'EXECUTE ON FUNCTION', '_recover_jobs', '{run_jobs}')
+      ('{0, 36, 0}', 'SELECT ON', '_held_claims', '{jobs}'),
+      ('{0, 36, 0}', 'EXECUTE ON FUNCTION', '_recover_jobs', '{run_jobs}'),
+      ('{0, 36, 0}', 'EXECUTE ON FUNCTION', '_running_handlers', '{doctor, jobs, live_job_details, queue_stats, queue_totals, tenant_stats, workers}')
       -- End of generated lines
     ) n (since, privilege, item, held) ON g.name = ANY (n.held::text[])
     WHERE g.privilege IN ('SELECT', 'EXECUTE') AND current_setting('alkstore.upgrade_from')::int[] < n.since::int[]

@@ -244,7 +244,8 @@ def test_a_handler_keeps_its_job_after_the_visibility_timeout(admin, worker, end
     with ThreadPoolExecutor() as pool:
         running = pool.submit(worker.execute, RUN)
         try:
-            until(lambda: column(admin, "SELECT condition FROM alkstore.jobs") == ["lapsed"])
+            is_over = "SELECT claim_expires_at < alkstore._now() FROM alkstore.jobs"
+            until(lambda: column(admin, is_over) == [True])
             assert column(admin, FINDINGS) == []
             enqueue(admin)
             admin.execute(RUN)

@@ -30,6 +30,8 @@ def test_the_cost_of_a_page(store, engine, target, mix, monkeypatch):
     monkeypatch.setattr(job_order, "_MAX_TIED", 200)
     with connect_views(target, "alkstore") as views:
         fill(store, views, mix, BACKLOG)
+        if views.is_postgres:  # a session's first read of pg_locks fills its catalog cache
+            [_] = views.rows("SELECT alkstore._running_handlers()", ())
         costs = {
             (filter.queue, filter.condition, number): cost(views, read)
             for filter in filters(mix)

@@ -41,12 +41,13 @@ _CLAIM = _Index(
     "alkstore._jobs_by_claim", "queue", ("ready", "lapsed"), f"{_UNLESS_ELSEWHERE} {_CLAIMABLE}"
 )
 _DUE = _Index(
-    "alkstore._jobs_by_due",
+    "alkstore._jobs_by_due i",
     "queue, due_at",
     ("ready", "lapsed", "delayed", "retrying", "processing"),
-    # A parent that a claim has postponed keeps its run_at, and is ready.
+    # A parent that a claim has postponed keeps its run_at, and is ready. run_jobs outlasts a lease.
     f"""{_UNLESS_ELSEWHERE} WHEN due_at > {{now}} AND claimed THEN 'processing'
-        WHEN due_at > {{now}} AND run_at > {{now}} THEN 'delayed' {_CLAIMABLE}""",
+        WHEN claimed THEN (SELECT condition FROM alkstore.jobs j WHERE j.job_id = i.job_id LIMIT 1)
+        WHEN due_at > {{now}} AND run_at > {{now}} THEN 'delayed' ELSE 'ready' END""",
 )
 _KEYED = _Index(
     "alkstore._jobs_by_serial_key",

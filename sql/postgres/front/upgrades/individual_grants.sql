@@ -68,7 +68,8 @@ BEGIN
       ('_held_by_keys', '{claim}', '_held_by_keys'),
       ('end_claims', '{run_jobs}', 'end_claims'),
       ('get_job', '{run_jobs}', 'get_job'),
-      ('check_in_tasks', '{run_jobs}', 'check_in_tasks')
+      ('check_in_tasks', '{run_jobs}', 'check_in_tasks'),
+      ('_held_claims', '{jobs}', '_held_claims')
       -- End of generated lines
     ) n (name, held, added) ON had.names && n.held::text[]
     JOIN (

@@ -134,15 +134,15 @@ def test_manual_grants_are_reported_only_if_they_are_unusable(
     doctor_db.run("GRANT EXECUTE ON FUNCTION alkstore.enqueue TO clerk")
     assert doctor_db.findings() == []
     doctor_db.run("GRANT SELECT ON alkstore.queue_stats TO clerk")
-    with pytest.raises(psycopg.errors.InsufficientPrivilege, match="_now"):
+    with pytest.raises(psycopg.errors.InsufficientPrivilege, match="_now|_running_handlers"):
         clerk.execute("SELECT * FROM alkstore.queue_stats")
     remedy = "SELECT alkstore.grant_viewer('clerk');"
     lacks = (
-        "_doctor_jobs, _held_by_keys, _held_queues, _jobs_by_claim, _jobs_by_death, _jobs_by_due, "
-        "_jobs_by_error, _jobs_by_expiry, _jobs_by_id, _jobs_by_notice, "
+        "_doctor_jobs, _held_by_keys, _held_claims, _held_queues, _jobs_by_claim, _jobs_by_death, "
+        "_jobs_by_due, _jobs_by_error, _jobs_by_expiry, _jobs_by_id, _jobs_by_notice, "
         "_jobs_by_queue_death, _jobs_by_retry, _jobs_by_serial_key, _jobs_by_stand_in, _now, "
-        "_postponed_parents, _rights, _summarize_durations, _task_name, activity, "
-        "backlog_history, batches, child_jobs, consumers, dead_job_details, dead_jobs, "
+        "_postponed_parents, _rights, _running_handlers, _summarize_durations, _task_name, "
+        "activity, backlog_history, batches, child_jobs, consumers, dead_job_details, dead_jobs, "
         "doctor, finished_job_details, get_batch, get_child_results, get_history, "
         "get_idempotency_key, get_job, get_status, idempotency_keys, job_history, jobs, "
         "limit_usage, limits, live_job_details, locks, planned_runs, queue_settings, queue_totals, "

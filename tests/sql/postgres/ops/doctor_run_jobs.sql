@@ -1,6 +1,6 @@
 -- Doctor's findings about queues that run_jobs serves. tests/python/documents/test_sql_application.py has those with a real call.
 BEGIN;
-SELECT plan(5);
+SELECT plan(7);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -69,6 +69,27 @@ SELECT pg_temp.advance(1);
 SELECT pg_temp.expect($$ SELECT finding, remedy LIKE '%pg_cancel_backend(' || pg_backend_pid() || ');' FROM alkstore.doctor WHERE subject = 'q' $$,
   'long job|true');
 SELECT pg_temp.verdict('[run-jobs-doctor] a running handler is no silent or lost worker, but a long job after an hour');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue_batch('q', '[1, 2]');
+SELECT alkstore.claim('q', 'sql:q'), alkstore.claim('q', 'sql:ended');
+SELECT alkstore.check_in('sql:q', 'q', 1, 1), alkstore.check_in('sql:q', 'other', 1), alkstore.check_in('sql:ended', 'q', 1, 1);
+SELECT pg_advisory_xact_lock_shared(hashtextextended('alkstore.run_jobs sql:q q', 1));
+SELECT pg_temp.advance(301);
+SELECT pg_temp.expect($$ SELECT job_id, condition, (SELECT state FROM alkstore.get_status('q', job_id)) FROM alkstore.jobs ORDER BY 1 $$,
+  '1|processing|running', '2|lapsed|waiting');
+SELECT pg_temp.expect($$ SELECT processing, lapsed FROM alkstore.queue_stats $$, '1|1');
+SELECT pg_temp.expect($$ SELECT worker_id, queue, busy FROM alkstore.workers $$, 'sql:q|q|1');
+SELECT pg_temp.verdict('[run-jobs-doctor] the views show a running handler''s job and worker, but not those of an ended call');
+
+-- Another call with the same ID is idle.
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q', '1');
+SELECT alkstore.claim('q', 'sql:q');
+SELECT pg_temp.advance(151);
+SELECT alkstore.check_in('sql:q', 'q', 1, 0);
+SELECT is(pg_temp.lines($$ SELECT job_id, is_abandoned FROM alkstore._held_claims $$), '{1|false}',
+  '[run-jobs-doctor] a running handler has missed no heartbeat');
 
 SELECT * FROM finish();
 ROLLBACK;
