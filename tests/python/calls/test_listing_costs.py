@@ -118,25 +118,28 @@ def test_finished_jobs_cost_the_same_when_another_tenant_has_ten_times_as_many(s
 @on_postgres
 def test_finished_jobs_cost_the_same_when_one_of_many_tenants_has_ten_times_as_many(store, target):
     """The planner expects the average tenant, which has fewer jobs than a page."""
-    queue = store.queue("q")
-    queue.set_history(3600)
 
-    def finish(tenant, count):
-        queue.tenant(tenant).enqueue_batch([{"task": "t"}] * count)
-        queue.tenant(tenant).ack_batch(queue.tenant(tenant).claim_batch("w", count))
-
-    def rows_read(added, task):
-        finish("big", added)
-        with store.transaction() as tx:
-            tx.connection.execute("ANALYZE")
+    def finish(tenant, first, last):
         with psycopg.connect(target) as connection:
-            assert len(queue.finished_jobs(task=task, tx=connection)) == 100
+            connection.execute(f"""
+                INSERT INTO alkstore._attempt (
+                  job_id, attempt, run_at, claimed_at, ended_at, prune_at, outcome, worker_id,
+                  payload, queue)
+                SELECT i, 1, t, t, t, t, 'done', 'w', '{{"task": "t"}}', 'q/tenant=' || {tenant}
+                FROM generate_series({first}, {last}) i, to_timestamp(i) t;
+                ANALYZE alkstore._attempt""")
+
+    def rows_read():
+        with psycopg.connect(target) as connection:
+            for task in (None, "t"):
+                assert len(store.queue("q").finished_jobs(task=task, tx=connection)) == 100
             return fetched(connection, "_attempt")
 
-    for tenant in range(200):
-        finish(tenant, 1)
-    few = rows_read(500, None)
-    assert max(rows_read(4500, None), rows_read(1, "t")) <= 1.5 * few
+    finish("i % 500", 1, 15_000)
+    finish("'large'", 15_001, 16_500)
+    few = rows_read()
+    finish("'large'", 16_501, 30_000)
+    assert rows_read() <= 1.5 * few
 
 
 @pytest.mark.slow
