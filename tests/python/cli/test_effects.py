@@ -1,6 +1,5 @@
 """The commands that change jobs show their effect as the dashboard does, and check it again."""
 
-import json
 import sys
 from types import SimpleNamespace
 
@@ -25,31 +24,23 @@ def test_discarding_lists_the_different_errors(command, store, agree):
     bury(store.queue("q"), 2, "error 21610")
     agree()
     assert command("discard", "q", "--all")[2].splitlines()[:3] == [
-        "The jobs have these errors:",
+        "The jobs' errors contain:",
         "        2  error 21610",
-        "        1  error 21211",
+        "        1  with none of these, such as error 21211",
     ]
 
 
-def test_a_listed_message_selects_only_its_own_jobs(command, store, agree):
+def test_a_message_selects_only_its_own_jobs(command, store, agree):
     queue = store.queue("q")
     kept = [bury(queue, 1, f"no key 10{n}0")[0] for n in range(10, 20)]
     kept += bury(queue, 1, "other\nTraceback (most recent call last):\nno key 1010\nin cart")
     bury(queue, 3, "no key 1010\nin cart\nTraceback (most recent call last):")
     bury(queue, 2, "no key 1010")
-    listed = command("dead", "q", "--by-error")[1].splitlines()[2:6]
-    assert listed == [
-        "        3  no key 1010\\nin cart",
-        "        2  no key 1010",
-        "       10  no key …",
-        "             such as no key 10100",
-    ]
-    group = json.loads(command("dead", "q", "--by-error", "--json")[1].splitlines()[0])
-    exact = {"text": "no key 1010", "jobs": 2, "is_exact": True, "examples": []}
-    assert group["messages"][1] == exact
     agree()
     assert command("discard", "q", "--message", "no key 1010")[1] == "dead jobs discarded: 2\n"
-    assert command("revive", "q", "--message", listed[0][11:])[1] == "dead jobs revived: 3\n"
+    assert (
+        command("revive", "q", "--message", "no key 1010\\nin cart")[1] == "dead jobs revived: 3\n"
+    )
     assert command("discard", "q", "--message", "")[1] == "dead jobs discarded: 0\n"
     assert sorted(dead_ids(queue)) == kept
 

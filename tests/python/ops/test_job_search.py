@@ -186,6 +186,32 @@ def test_errors_keys_and_ids(store, views):
         assert ids(views, job_id=other, **criteria) == []
 
 
+def test_a_space_in_an_error_matches_any_white_space(store, views):
+    queue = store.queue("q")
+    job_ids = queue.enqueue_batch(range(5))
+    errors = ("a. b", "a.\r\n\t b", "a.\u00a0b", "a.b", "ax\nb a.")
+    for job, error in zip(queue.claim_batch("w", 5), errors, strict=True):
+        job.retry(error=error, delay_s=100)
+    for text in ("a. b", "a.  b", "a.\nb", ". "):
+        assert ids(views, error=text) == job_ids[:3], text
+    for text in ("A. b", "a \0", "a \udc80", "a. é " * 200):
+        assert ids(views, error=text) == [], text
+    assert ids(views, message="a. é " * 200, lenient=True) == []
+
+
+def test_a_payload_search_ignores_spaces_only_between_tokens(store, views):
+    stored = (
+        r'{"to":"ö\"","id":10,"at":[1,2]}',
+        '{"to": "\\u00f6\\"",\n "id": 10, "at": [ 1, 2 ]}',
+        r'{"note":"\\","at":"[1,2] a, b"}',
+    )
+    job_ids = [store.queue("q").enqueue(RawJson(text)) for text in stored]
+    for text in (r'"to": "ö\""', '"id":10', 'id" : 10, "a', "[1, 2]", '10,"at":[1'):
+        assert ids(views, payload=text) == job_ids[:2], text
+    for text in ("a,b", '"id":1 0', '"i d":10', '"é", ' * 200):
+        assert ids(views, payload=text) == [], text
+
+
 def test_the_task_is_read_from_any_payload(store, views):
     huge = "x" * 2 * TASK_CHARS
     tasks = [

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Iterator
 ID = "\N{HORIZONTAL ELLIPSIS}"  # differs from the "..." of _jobs_by_error, which is ordinary text
 
 # A word includes the punctuation of paths, addresses and base64. Scripts without spaces form words
-# of their own.
+# of their own. Splitting a text gives its shape at the even positions, and its words in between.
 _WORD = re.compile(rf"({ID}|[-+./@%~#$*\\_0-9A-Za-z\u00c0-\u052f]+|[^\W\0-\u052f]+)")
 _FEW_NUMBERS = 5
 _FEW_WORDS = 20  # without a digit, which are more often a part of the sentence
@@ -31,39 +31,30 @@ def count_patterns(errors: Iterable[tuple[str, int]]) -> Counter[str]:
     return _merge(counts)
 
 
-def id_positions(pattern: str) -> str:
-    """Return a digit for each word up to the last ID: 1 for an ID, and otherwise 0."""
-    return "".join("1" if word == ID else "0" for word in _WORD.findall(pattern)).rstrip("0")
-
-
-def hide_ids(text: str, positions: str) -> str:
-    """Replace the words at the `id_positions` of a pattern."""
-    digits = iter(positions)
-    return _WORD.sub(lambda word: ID if next(digits, "0") == "1" else word[0], text)
-
-
 def pattern_finder(patterns: Iterable[str]) -> Callable[[str], str]:
     """Return a function that gives the pattern that a text matches, or else the text."""
     known = {pattern for pattern in patterns if ID in pattern}
-    positions = defaultdict[str, set[str]](set)
-    for pattern in known:
-        positions[_shape(pattern)].add(id_positions(pattern))
+    by_shape = defaultdict[str, set[tuple[int, ...]]](set)  # the positions of the IDs
+    for parts in map(_WORD.split, known):
+        by_shape[ID.join(parts[::2])].add(tuple(n for n, part in enumerate(parts) if part == ID))
 
     def find(text: str) -> str:
-        candidates = (hide_ids(text, ids) for ids in positions.get(_shape(text), ()))
+        parts, candidates = _WORD.split(text), []
+        for positions in by_shape.get(ID.join(parts[::2]), ()):
+            hidden = parts.copy()
+            for n in positions:
+                hidden[n] = ID
+            candidates.append("".join(hidden))
         return min(known.intersection(candidates), default=text)
 
     return find
 
 
-def _shape(text: str) -> str:
-    return _WORD.sub(ID, text)
-
-
 def _merge(counts: Counter[str]) -> Counter[str]:
     by_shape = defaultdict[str, _Errors](list)
     for text, jobs in counts.items():
-        by_shape[_shape(text)].append((_WORD.findall(text), jobs))
+        parts = _WORD.split(text)
+        by_shape[ID.join(parts[::2])].append((parts[1::2], jobs))
     merged = Counter[str]()
     for shape, errors in by_shape.items():
         template = shape.replace("{", "{{").replace("}", "}}").replace(ID, "{}")

@@ -2,6 +2,7 @@
 
 import json
 import re
+from collections.abc import Iterator
 
 # A task's name is recognized within this many characters from the start of the payload.
 TASK_CHARS = 65536
@@ -22,6 +23,9 @@ _CALL_SYNTAX = {
     "\\": r"\\",
 }
 _CALL_SEPARATOR = rf'(?:\s*,\s*"?|\]{_KWARGS})'
+_IN_STRING = r'"[^"\\]*(?:\\.[^"\\]*)*'  # a string without its closing quote
+_BETWEEN_STRINGS = rf'^[^"]*(?:{_IN_STRING}"[^"]*)*'  # JSON up to any place outside a string
+_STRING_OR_PUNCTUATION = re.compile(rf'({_IN_STRING}"?)|\s*([][{{}}:,])\s*')
 _decode = json.JSONDecoder(parse_int=float).raw_decode  # int() rejects very long numbers
 
 
@@ -53,6 +57,26 @@ def json_pattern(text: str, *, ignore_case: bool = False) -> str:
         cases = letter_cases(character) if ignore_case else [character]
         groups.append("|".join(spelling for case in cases for spelling in _spellings(case)))
     return "".join(f"(?:{group})" for group in groups)
+
+
+def token_patterns(text: str, *, ignore_case: bool) -> Iterator[tuple[str, str]]:
+    """Yield regular expressions for a piece of JSON with any spaces between its tokens.
+
+    The piece may start outside or inside a string. Each reading comes with the expression for the
+    JSON before it, so that spaces in strings stay significant. Both apply to JSON as it is stored.
+    """
+
+    def spelled(part: str) -> str:
+        return "".join(
+            re.escape(char) if char in '"\\' else json_pattern(char, ignore_case=ignore_case)
+            for char in part
+        )
+
+    for quote, start in (("", _BETWEEN_STRINGS), ('"', _BETWEEN_STRINGS + _IN_STRING)):
+        parts = _STRING_OR_PUNCTUATION.split(quote + text)  # other text, string, punctuation, ...
+        if any(parts[2::3]):
+            tokens = r"\s*".join(spelled(part) for part in parts if part)
+            yield start, tokens.removeprefix(quote)
 
 
 def call_pattern(text: str) -> str:
