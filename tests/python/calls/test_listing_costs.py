@@ -119,27 +119,24 @@ def test_finished_jobs_cost_the_same_when_another_tenant_has_ten_times_as_many(s
 def test_finished_jobs_cost_the_same_when_one_of_many_tenants_has_ten_times_as_many(store, target):
     """The planner expects the average tenant, which has fewer jobs than a page."""
 
-    def finish(tenant, first, last):
+    def rows_read(step):
         with psycopg.connect(target) as connection:
             connection.execute(f"""
+                TRUNCATE alkstore._attempt;
                 INSERT INTO alkstore._attempt (
                   job_id, attempt, run_at, claimed_at, ended_at, prune_at, outcome, worker_id,
                   payload, queue)
-                SELECT i, 1, t, t, t, t, 'done', 'w', '{{"task": "t"}}', 'q/tenant=' || {tenant}
-                FROM generate_series({first}, {last}) i, to_timestamp(i) t;
+                SELECT i, 1, t, t, t, t, 'done', 'w', '{{"task": "t"}}',
+                  'q/tenant=' || CASE WHEN i % 2 = 0 THEN 'large' ELSE (i % 1000)::text END
+                FROM generate_series(1, 30000) i, to_timestamp(i) t
+                WHERE i % 2 = 1 OR i % {step} = 0 ORDER BY i;
                 ANALYZE alkstore._attempt""")
-
-    def rows_read():
         with psycopg.connect(target) as connection:
             for task in (None, "t"):
                 assert len(store.queue("q").finished_jobs(task=task, tx=connection)) == 100
             return fetched(connection, "_attempt")
 
-    finish("i % 500", 1, 15_000)
-    finish("'large'", 15_001, 16_500)
-    few = rows_read()
-    finish("'large'", 16_501, 30_000)
-    assert rows_read() <= 1.5 * few
+    assert rows_read(step=2) <= 1.5 * rows_read(step=20)
 
 
 @pytest.mark.slow
