@@ -78,13 +78,13 @@ BEGIN
           parent_job, settled_job, stream_event}'::pg_catalog.name[]),
         ('view', '{_batch_states, _current_limits, _doctor_batches, _doctor_claims, _doctor_declined, _doctor_failing,
           _doctor_history, _doctor_objects, _doctor_others, _doctor_past, _doctor_queues, _doctor_rights, _doctor_schedules,
-          _doctor_server, _doctor_stand_ins, _doctor_waits, _doctor_workers, _expected_objects, _held_by_keys, _held_queues,
-          _jobs_by_claim, _jobs_by_death, _jobs_by_due, _jobs_by_error, _jobs_by_expiry, _jobs_by_id, _jobs_by_notice,
-          _jobs_by_queue_death, _jobs_by_retry, _jobs_by_serial_key, _jobs_by_stand_in, _live_jobs, _postponed_parents,
-          _schedule_clocks, _undumped_grants, activity, backlog_history, batches, child_jobs, consumers, dead_job_details,
-          dead_jobs, doctor, finished_job_details, idempotency_keys, job_history, jobs, limit_usage, limits, live_job_details,
-          locks, planned_runs, queue_settings, queue_stats, queue_totals, schedule_details, schedule_status, schedules,
-          shared_limits, streams, task_activity, task_stats, tenant_stats, workers}'::pg_catalog.name[]),
+          _doctor_server, _doctor_stand_ins, _doctor_waits, _doctor_workers, _expected_objects, _held_by_keys, _held_claims,
+          _held_queues, _jobs_by_claim, _jobs_by_death, _jobs_by_due, _jobs_by_error, _jobs_by_expiry, _jobs_by_id,
+          _jobs_by_notice, _jobs_by_queue_death, _jobs_by_retry, _jobs_by_serial_key, _jobs_by_stand_in, _live_jobs,
+          _postponed_parents, _schedule_clocks, _undumped_grants, activity, backlog_history, batches, child_jobs, consumers,
+          dead_job_details, dead_jobs, doctor, finished_job_details, idempotency_keys, job_history, jobs, limit_usage, limits,
+          live_job_details, locks, planned_runs, queue_settings, queue_stats, queue_totals, schedule_details, schedule_status,
+          schedules, shared_limits, streams, task_activity, task_stats, tenant_stats, workers}'::pg_catalog.name[]),
         ('trigger', '{_check_dump, _place_batch, _prune_keys, _prune_locks, _refuse_write, _refuse_write, _refuse_write,
           _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write,
           _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write,
@@ -116,29 +116,29 @@ BEGIN
           _plan, _prepare_publishing, _private_channel, _promote, _promote_tenants, _prune_backlog_samples,
           _prune_inherited_limits, _prune_keys, _prune_locks, _prune_receipts, _publish, _purge_batch, _put_aside,
           _put_tenants_aside, _record_admitted, _record_attempts, _record_batches, _record_cancelled, _record_lapses,
-          _record_skips, _refuse, _refuse_batch, _refuse_name, _refuse_other_task, _refuse_write, _reject, _rejoin,
-          _rejoin_batches, _release, _release_lock, _reported_queue, _request_lock_pruning, _reserved_slots, _resume_scan,
-          _retry, _retry_unlocked, _revoke_defaults, _rights, _round_ms, _round_up, _rows_read, _runs_alone, _runs_until,
-          _sample_backlog, _save_rotation, _save_schedule, _scan_due_tenants, _scan_tenants, _send_notices, _set_mark,
-          _settle_one, _settled_offset, _shared_name, _short_scan, _shorten_walk, _skip_lost_numbers, _start_rotation,
-          _stop_row, _store_keys, _store_limit, _successor, _sum_durations, _sum_up_activity, _summarize_durations,
-          _sweep_expired, _sweep_queue, _take_over_sequences, _take_turn, _tally_children, _task_name, _task_of, _trigger,
-          _unchanged_or_own, _unswept_page, _visible_jobs, _wait_for_turn, _waiting_parents, _wake, _wake_freed, _wake_key,
-          _wake_requested, _wake_tenant, _walk_batches, _why_limited, _why_refused, _why_short, _with_attempts, _with_key,
-          _write_dead_job, _write_limit, _write_receipt, _write_schedule, ack, ack_batch, ack_jobs, ack_with_results,
-          acquire_lock, active_tenants, add_children, add_children, cancel, cancel_batch, check_in, check_in_tasks, check_out,
-          claim, claim_job, claim_next, claim_with_capacity, claim_with_key_prefetch, debounce, discard, end_claims, enqueue,
-          enqueue_batch, enqueue_once, erase_tenant, extend_calendar, fail, find_claims, fire_schedules, get_batch,
-          get_child_results, get_history, get_idempotency_key, get_job, get_parent, get_status, grant_application,
-          grant_operator, grant_producer, grant_scheduler, grant_viewer, grant_worker, heartbeat, is_notice, last_offset,
-          lead_schedules, mute, next_due, notify, notify_default, outbox_cancel, outbox_claim, outbox_claim_with_capacity,
-          outbox_claim_with_key_prefetch, outbox_enqueue, outbox_get_job, outbox_sweep_expired, outbox_sweep_expired, pause,
-          pause_schedule, payload_limit, publish, publish_batch, purge_history, read_stream, recover_claims, release, release,
-          release_lock, renew_lock, replace_job, reschedule, resign_schedules, resume, resume_schedule, retry, revive,
-          revoke_all, run_jobs, save_offset, schedule, set_dead_notice, set_history, set_limit, set_notify_default, set_payload,
-          set_payload_limit, set_progress, set_result, set_schedule, set_shared_limit, settle_batch, subscribe, sweep_all,
-          sweep_expired, sweep_expired, trigger_run, trigger_schedule, trim_stream, unschedule, unsubscribe, version,
-          wake_channel}'::pg_catalog.name[])
+          _record_skips, _recover_jobs, _refuse, _refuse_batch, _refuse_name, _refuse_other_task, _refuse_write, _reject,
+          _rejoin, _rejoin_batches, _release, _release_lock, _reported_queue, _request_lock_pruning, _reserved_slots,
+          _resume_scan, _retry, _retry_unlocked, _revoke_defaults, _rights, _round_ms, _round_up, _rows_read, _running_handlers,
+          _runs_alone, _runs_until, _sample_backlog, _save_rotation, _save_schedule, _scan_due_tenants, _scan_tenants,
+          _send_notices, _set_mark, _settle_one, _settled_offset, _shared_name, _short_scan, _shorten_walk, _skip_lost_numbers,
+          _start_rotation, _stop_row, _store_keys, _store_limit, _successor, _sum_durations, _sum_up_activity,
+          _summarize_durations, _sweep_expired, _sweep_queue, _take_over_sequences, _take_turn, _tally_children, _task_name,
+          _task_of, _trigger, _unchanged_or_own, _unswept_page, _visible_jobs, _wait_for_turn, _waiting_parents, _wake,
+          _wake_freed, _wake_key, _wake_requested, _wake_tenant, _walk_batches, _why_limited, _why_refused, _why_short,
+          _with_attempts, _with_key, _write_dead_job, _write_limit, _write_receipt, _write_schedule, ack, ack_batch, ack_jobs,
+          ack_with_results, acquire_lock, active_tenants, add_children, add_children, cancel, cancel_batch, check_in,
+          check_in_tasks, check_out, claim, claim_job, claim_next, claim_with_capacity, claim_with_key_prefetch, debounce,
+          discard, end_claims, enqueue, enqueue_batch, enqueue_once, erase_tenant, extend_calendar, fail, find_claims,
+          fire_schedules, get_batch, get_child_results, get_history, get_idempotency_key, get_job, get_parent, get_status,
+          grant_application, grant_operator, grant_producer, grant_scheduler, grant_viewer, grant_worker, heartbeat, is_notice,
+          last_offset, lead_schedules, mute, next_due, notify, notify_default, outbox_cancel, outbox_claim,
+          outbox_claim_with_capacity, outbox_claim_with_key_prefetch, outbox_enqueue, outbox_get_job, outbox_sweep_expired,
+          outbox_sweep_expired, pause, pause_schedule, payload_limit, publish, publish_batch, purge_history, read_stream,
+          recover_claims, release, release, release_lock, renew_lock, replace_job, reschedule, resign_schedules, resume,
+          resume_schedule, retry, revive, revoke_all, run_jobs, save_offset, schedule, set_dead_notice, set_history, set_limit,
+          set_notify_default, set_payload, set_payload_limit, set_progress, set_result, set_schedule, set_shared_limit,
+          settle_batch, subscribe, sweep_all, sweep_expired, sweep_expired, trigger_run, trigger_schedule, trim_stream,
+          unschedule, unsubscribe, version, wake_channel}'::pg_catalog.name[])
         -- End of generated lines
       ),
       -- The tables with user data, and the version that added each.
@@ -1334,7 +1334,8 @@ AS $$
       get_child_results, get_history, is_notice, queue_settings, claim_next, ack_jobs, active_tenants, limits, limit_usage,
       shared_limits, get_job, outbox_claim, outbox_claim_with_capacity, outbox_claim_with_key_prefetch, outbox_get_job,
       outbox_sweep_expired, acquire_lock, renew_lock, release_lock, subscribe, read_stream, last_offset, save_offset,
-      trim_stream, check_in, check_out, check_in_tasks, _held_by_keys, _jobs_by_notice, _now, _postponed_parents}'::text[]),
+      trim_stream, check_in, check_out, check_in_tasks, _held_by_keys, _jobs_by_notice, _now, _postponed_parents,
+      _recover_jobs}'::text[]),
     ('scheduler', '{schedule, set_schedule, extend_calendar, unschedule, trigger_schedule, trigger_run, pause_schedule,
       resume_schedule, fire_schedules, lead_schedules, resign_schedules, schedules, schedule_details, schedule_status,
       planned_runs, locks, payload_limit, _now}'::text[]),
@@ -1342,9 +1343,9 @@ AS $$
       get_history, job_history, queue_settings, queue_totals, tenant_stats, limits, limit_usage, shared_limits, get_job,
       jobs, dead_jobs, live_job_details, dead_job_details, finished_job_details, queue_stats, schedules, schedule_details,
       schedule_status, planned_runs, locks, streams, consumers, doctor, workers, activity, task_activity, task_stats,
-      backlog_history, _doctor_jobs, _held_by_keys, _held_queues, _jobs_by_claim, _jobs_by_death, _jobs_by_due,
-      _jobs_by_error, _jobs_by_expiry, _jobs_by_id, _jobs_by_notice, _jobs_by_queue_death, _jobs_by_retry,
-      _jobs_by_serial_key, _jobs_by_stand_in, _now, _postponed_parents, _rights, _summarize_durations,
+      backlog_history, _doctor_jobs, _held_by_keys, _held_claims, _held_queues, _jobs_by_claim, _jobs_by_death,
+      _jobs_by_due, _jobs_by_error, _jobs_by_expiry, _jobs_by_id, _jobs_by_notice, _jobs_by_queue_death, _jobs_by_retry,
+      _jobs_by_serial_key, _jobs_by_stand_in, _now, _postponed_parents, _rights, _running_handlers, _summarize_durations,
       _task_name}'::text[]),
     ('operator', '{notify_default, set_notify_default, cancel, reschedule, set_payload, revive, discard, pause, resume,
       cancel_batch, set_history, purge_history, set_dead_notice, erase_tenant, set_limit, set_shared_limit, outbox_cancel,
@@ -11533,6 +11534,7 @@ DECLARE
   delivered text[];  -- the queue of each job of this pass
   taken int := 0;
   turns int := 0;
+  max_turn_size bigint;  -- what the largest limit of the first pass lets a call prefetch
   reason text;
   ids bigint[];  -- these three are for the receipt
   attempts bigint[];
@@ -11562,6 +11564,9 @@ BEGIN
     quota := @alkstore@._pass_quota(base, n - taken, capacity - taken, is_shared);
     reason := coalesce(quota.reason, reason);
     EXIT WHEN quota.jobs <= 0;
+    IF max_turn_size IS NOT NULL THEN
+      quota.turns := greatest(quota.turns, least((quota.jobs - 1) / max_turn_size + 1, @alkstore@._max_turns()));
+    END IF;
     rotation := @alkstore@._line_up(rotation, quota.turns, moment);
     IF rotation.names = '{}' AND taken = 0 THEN
       rotation := @alkstore@._look_again(rotation, quota.turns, moment);
@@ -11598,6 +11603,11 @@ BEGIN
     END IF;
     rotation := @alkstore@._end_turns(rotation, deal.last, delivered, is_cut_short => false);
     EXIT WHEN taken = n;
+    -- With long turns under small limits, each pass would get only a few jobs.
+    IF turns = 0 AND quota.turns < quota.jobs AND @alkstore@._has_limits() THEN
+      SELECT max(coalesce(l.concurrency - @alkstore@._reserved_slots(l.concurrency), n)) INTO max_turn_size
+      FROM (SELECT unnest(deal.names)) u (name) LEFT JOIN LATERAL @alkstore@._find_limit(u.name) l ON true;
+    END IF;
     turns := turns + cardinality(deal.names);
     IF turns >= @alkstore@._max_turns() THEN
       reason := CASE WHEN taken > 0 THEN 'more' ELSE 'locked' END;
@@ -12209,7 +12219,7 @@ DECLARE
   target text := coalesce(upgraded, nullif(pg_catalog.current_setting('alkstore.schema', true), ''), '@alkstore@');
   names text[] := '{_job,_dead_job,_keyed_job,_attempt,_child,_batch,_batch_tally,_ended_batch,_status}';
   -- Queries on those tables call these functions, as tools/lint/citus.py checks. Each follows the functions that it calls.
-  node_functions text[] := '{_now,_runs_alone,_needs_choice,_is_of_tenant,_extended_until,_task_name}';
+  node_functions text[] := '{_now,_runs_alone,_needs_choice,_is_of_tenant,_extended_until,_task_name,_running_handlers}';
   name text;
   moved regclass;
   beside text;
@@ -12422,6 +12432,19 @@ BEGIN
   UPDATE @alkstore@._child c SET outcome = 'live', watched = false WHERE c.outcome = 'dead' AND c.job_id IN (SELECT j.id FROM @alkstore@._job j);
 END $$;
 
+-- A running handler of run_jobs can neither check in nor commit a heartbeat, but it holds advisory locks for its job and its worker
+-- (procedures/run_jobs.sql). This function maps the key of each shared advisory lock to its process.
+--
+-- Reading pg_locks copies the server's lock table, so call it in a subquery, which runs at most once. It is STABLE because the
+-- planner would not merge a view that has a volatile column. On a Citus node, it finds none of the coordinator's locks.
+CREATE OR REPLACE FUNCTION @alkstore@._running_handlers() RETURNS jsonb
+LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp
+AS $$
+  SELECT coalesce(jsonb_object_agg((l.classid::bigint << 32) | l.objid::bigint, l.pid), '{}')
+  FROM pg_catalog.pg_locks l JOIN pg_catalog.pg_database d ON d.oid = l.database
+  WHERE d.datname = current_database() AND l.locktype = 'advisory' AND l.objsubid = 1 AND l.mode = 'ShareLock'
+$$;
+
 -- The dead_jobs view shows the dead-letter queue. It has the same columns as the jobs view, which includes it.
 CREATE OR REPLACE VIEW @alkstore@.dead_jobs AS
 SELECT
@@ -12449,6 +12472,8 @@ SELECT
   j.worker_id, j.created_at, j.run_at, j.expires_at, j.claimed_at, j.claim_expires_at, j.retry_error,
   NULL::text AS last_error, NULL::timestamptz AS died_at, j.released,
   CASE
+    WHEN j.claim_expires_at < clock.now AND (j.expires_at < clock.now) IS NOT TRUE
+      AND (SELECT @alkstore@._running_handlers()) ? hashtextextended('alkstore.run_jobs', j.id)::text THEN 'processing'
     -- ready is NULL for a job that claims must skip: it is blocked by its serial_key or its children, or it is expired.
     WHEN j.ready IS NULL AND (j.serial_key IS NOT NULL OR j.gated) AND (j.expires_at < clock.now) IS NOT TRUE THEN 'waiting'
     -- A parent is not parked between the end of its watched child and the next claim (children.sql).
@@ -12641,8 +12666,10 @@ BEGIN
   INTO status
   FROM (
     SELECT * FROM (
-      SELECT 1 AS rank, j.queue, CASE WHEN j.claim_expires_at >= moment THEN 'running' ELSE 'waiting' END AS state, j.attempts,
-        j.created_at, j.run_at, j.claimed_at AS started_at, NULL::timestamptz AS ended_at, j.retry_error AS error
+      SELECT 1 AS rank, j.queue,
+        CASE WHEN j.claim_expires_at >= moment OR j.claim_expires_at IS NOT NULL
+          AND (SELECT @alkstore@._running_handlers()) ? hashtextextended('alkstore.run_jobs', j.id)::text THEN 'running' ELSE 'waiting' END AS state,
+        j.attempts, j.created_at, j.run_at, j.claimed_at AS started_at, NULL::timestamptz AS ended_at, j.retry_error AS error
       FROM @alkstore@._job j WHERE j.id = get_status.job_id AND get_status.job_id > 0  -- not a stand-in (queue/stand_ins.sql)
       UNION ALL
       SELECT 2, d.queue, 'dead', d.attempts, d.created_at, d.run_at, d.claimed_at, d.died_at, d.last_error
@@ -12969,16 +12996,16 @@ SELECT
   count(*) FILTER (WHERE j.condition = 'lapsed') AS lapsed,
   count(*) FILTER (WHERE j.condition = 'expired') AS expired,
   count(*) FILTER (WHERE j.condition = 'dead') AS dead,
-  min(j.run_at) FILTER (WHERE j.condition = 'ready') AS oldest_ready_at,
+  min(greatest(j.run_at, j.created_at)) FILTER (WHERE j.condition = 'ready') AS oldest_ready_at,
   count(*) FILTER (WHERE j.condition = 'waiting') AS waiting,
   bool_or(j.condition = 'paused') AS paused
 FROM (
   -- These conditions are always true. They let a query for one queue use the partial indexes (queue/tables.sql).
-  SELECT l.queue, l.condition, l.run_at FROM @alkstore@._live_jobs l WHERE l.ready OR NOT l.ready OR l.ready IS NULL
+  SELECT l.queue, l.condition, l.run_at, l.created_at FROM @alkstore@._live_jobs l WHERE l.ready OR NOT l.ready OR l.ready IS NULL
   UNION ALL
-  SELECT d.queue, d.condition, d.run_at FROM @alkstore@.dead_jobs d WHERE d.max_attempts >= 0
+  SELECT d.queue, d.condition, NULL, NULL FROM @alkstore@.dead_jobs d WHERE d.max_attempts >= 0
   UNION ALL
-  SELECT p.queue, 'paused', NULL FROM @alkstore@._paused_queue p) j
+  SELECT p.queue, 'paused', NULL, NULL FROM @alkstore@._paused_queue p) j
 GROUP BY j.queue;
 COMMENT ON VIEW @alkstore@.queue_stats IS
 'Counts the jobs of each queue that has jobs or is paused.
@@ -12986,7 +13013,7 @@ COMMENT ON VIEW @alkstore@.queue_stats IS
 - `queue`: the queue name. Each tenant has a row of its own, and `queue_totals` adds them up.
 - `ready`, `delayed`, `waiting`, `processing`, `lapsed`, `expired`, `dead`: the number of jobs with that `condition`
   in `jobs`. Each job is counted once.
-- `oldest_ready_at`: the earliest `run_at` of the ready jobs.
+- `oldest_ready_at`: since when the oldest ready job has waited: the later of its `run_at` and `created_at`.
 - `paused`: true if the queue is paused, otherwise false.
 
 Example:
@@ -13282,10 +13309,12 @@ CREATE OR REPLACE VIEW @alkstore@.workers AS
 SELECT DISTINCT ON (a.worker_id, a.queue) a.worker_id, a.queue, a.seen_at, a.handlers, a.busy
 FROM @alkstore@._activity a, (SELECT @alkstore@._now() AS now) clock
 WHERE a.seen_at BETWEEN clock.now - interval '30 seconds' AND clock.now
+  OR a.handlers = 1 AND a.seen_at < clock.now
+    AND (SELECT @alkstore@._running_handlers()) ? hashtextextended('alkstore.run_jobs ' || a.worker_id || ' ' || a.queue, 1)::text
 ORDER BY a.worker_id, a.queue, a.seen_at DESC;
 COMMENT ON VIEW @alkstore@.workers IS
 'Lists the workers that have checked in during the last 30 seconds and have not checked out, with one row for each
-queue that they serve. To see which scheduler is the leader, use `locks`.
+queue that they serve. A call of `run_jobs` stays listed while its handler runs. To see which scheduler is the leader, use `locks`.
 
 - `worker_id`, `queue`: the worker and the queue.
 - `seen_at`: the time of the last check-in.
@@ -13455,6 +13484,37 @@ WHERE (
     ORDER BY h.turn, h.job_id
     LIMIT 1))
   LIMIT 1) IS NULL;
+
+-- _held_claims lists the claims that have not lapsed, including those of stand-ins (queue/stand_ins.sql), whose `attempts` is NULL.
+-- Doctor reads it, and so does the Python package, so keep its name and columns.
+--
+-- - `pid` is the process of a running handler of run_jobs. `busy` is what the worker has reported, or NULL if it is not in `workers`.
+-- - `is_abandoned` is true if no process seems to run the claim. After a restart of the server, workers get time to reconnect.
+-- - A live process can check in under a dead one's ID. The ID then holds more claims than it reports as busy, and some have missed a
+--   heartbeat. The last 45 seconds of a lease are left out, because a graceful shutdown shortens its leases to about that.
+--
+-- It reads only views that a router has, because front.sql copies its definition. There it sees the check-ins on all shards.
+CREATE OR REPLACE VIEW @alkstore@._held_claims AS
+WITH clock AS MATERIALIZED (
+  SELECT c.now, @alkstore@._running_handlers() AS pids,
+    c.now - date_trunc('second', pg_postmaster_start_time()) BETWEEN '0 s' AND '45 s' AND EXISTS (TABLE @alkstore@.activity) AS is_starting
+  FROM (SELECT @alkstore@._now() AS now) c),
+claim AS MATERIALIZED (
+  SELECT j.queue, j.job_id, j.worker_id, j.attempts, j.claimed_at, j.claim_expires_at, j.visibility_timeout_s
+  FROM @alkstore@.jobs j
+  WHERE j.state = 'processing' AND j.job_id = ANY (ARRAY(SELECT d.job_id FROM @alkstore@._jobs_by_due d WHERE d.claimed))
+  UNION ALL
+  SELECT s.queue, s.job_id, s.worker_id, NULL, NULL, s.claim_expires_at, NULL FROM @alkstore@._jobs_by_stand_in s),
+reported AS MATERIALIZED (SELECT w.worker_id, sum(w.busy) AS busy FROM @alkstore@.workers w GROUP BY w.worker_id)
+SELECT c.*, h.pid, r.busy,
+  h.pid IS NULL AND NOT clock.is_starting AND (r.busy IS NULL OR (
+    count(c.attempts) OVER (PARTITION BY c.worker_id) > r.busy AND c.claimed_at < clock.now - h.half_lease
+      AND c.claim_expires_at > clock.now + interval '45 seconds' AND c.claim_expires_at < clock.now + h.half_lease) IS TRUE) AS is_abandoned
+FROM claim c LEFT JOIN reported r ON r.worker_id = c.worker_id, clock,
+  LATERAL (
+    SELECT clock.pids ->> hashtextextended('alkstore.run_jobs', c.job_id)::text AS pid,
+      c.visibility_timeout_s / 2 * interval '1 second' AS half_lease) h
+WHERE c.claim_expires_at >= clock.now OR h.pid IS NOT NULL;
 
 -- Checks the version of an extension's dump when it is restored, and keeps the roles' grants in such dumps. A plain installation
 -- has these objects too, but does not need them, because its dumps contain all of its definitions.
@@ -13788,26 +13848,13 @@ WHERE f.place <= 5 GROUP BY f.base, f.total;
 -- The findings about silent workers and long handlers of run_jobs, for ../doctor.sql. They cannot be part of _doctor_claims: Citus has
 -- copied that view to its nodes, where _activity does not exist.
 CREATE OR REPLACE VIEW @alkstore@._doctor_workers AS
--- After a restart of the server, the workers need time to reconnect. `clock` then has no row, so nothing is reported.
-WITH clock AS (
-  SELECT c.now FROM (SELECT @alkstore@._now() AS now) c
-  WHERE c.now - date_trunc('second', pg_postmaster_start_time()) NOT BETWEEN '0 s' AND '45 s'
-),
-running AS MATERIALIZED (SELECT nullif(current_setting('alkstore._running', true), '')::jsonb AS pids),  -- see _doctor_jobs
--- pid is set while a handler of run_jobs is running the job.
-claim AS MATERIALIZED (
-  SELECT
-    j.id, j.queue, j.attempts, j.worker_id, j.claimed_at, j.claim_expires_at, j.visibility_timeout_s / 2 * interval '1 second' AS half_lease,
-    (TABLE running) ->> hashtextextended('alkstore.run_jobs', j.id)::text AS pid
-  FROM @alkstore@._job j
-  WHERE NOT j.ready AND j.worker_id IS NOT NULL AND j.attempts > 0  -- not a stand-in (queue/stand_ins.sql)
-),
+WITH clock AS (SELECT @alkstore@._now() AS now),
+claim AS MATERIALIZED (SELECT * FROM @alkstore@._held_claims c WHERE c.attempts IS NOT NULL),
 -- seen_at is NULL if the worker has checked out.
 last_check_in AS MATERIALIZED (
   SELECT DISTINCT ON (a.worker_id) a.worker_id, a.seen_at FROM @alkstore@._activity a WHERE a.worker_id > ''
   ORDER BY a.worker_id, a.minute DESC, a.seen_at DESC NULLS LAST
-),
-reported AS MATERIALIZED (SELECT w.worker_id, sum(w.busy) AS busy FROM @alkstore@.workers w GROUP BY w.worker_id)
+)
 -- A claim is a sign of life too, because a worker continues when its check-ins fail.
 SELECT
   'warning' AS severity, 'silent worker' AS finding, c.worker_id AS subject, greatest(l.seen_at, c.claimed_at) AS since,
@@ -13819,13 +13866,11 @@ SELECT
   ' FOR q IN SELECT DISTINCT queue FROM %1$s.jobs WHERE worker_id = %2$s LOOP PERFORM %1$s.end_claims(q, %2$s); END LOOP; END $claims$;'
     AS remedy
 FROM (
-  SELECT c.worker_id, count(*) AS jobs, max(c.claimed_at) AS claimed_at FROM claim c, clock
-  WHERE c.claim_expires_at >= clock.now AND c.pid IS NULL GROUP BY c.worker_id) c
+  SELECT c.worker_id, count(*) AS jobs, max(c.claimed_at) AS claimed_at FROM claim c
+  WHERE c.is_abandoned AND c.busy IS NULL GROUP BY c.worker_id) c
 JOIN last_check_in l ON l.worker_id = c.worker_id, clock
 WHERE l.seen_at IS NOT NULL AND greatest(l.seen_at, c.claimed_at) < clock.now - interval '45 seconds'
 UNION ALL
--- A live process can check in under a dead one's ID. The ID then holds more claims than it reports as busy, and some have missed a
--- heartbeat. The last 45 seconds of a lease are left out, because a graceful shutdown shortens its leases to about that.
 SELECT
   'warning', 'silent worker', c.worker_id, NULL,
   'one process with this ID checks in, but another has stopped sending heartbeats for ' || cardinality(c.missed)
@@ -13834,20 +13879,16 @@ SELECT
   ' FOR j IN SELECT queue, job_id, attempts FROM %1$s.jobs WHERE (job_id, attempts) IN (' || array_to_string(c.missed, ', ') || ')'
   ' LOOP PERFORM %1$s.end_claims(j.queue, %2$s, j.job_id, j.attempts); END LOOP; END $claims$;'
 FROM (
-  SELECT c.worker_id, count(*) AS held, array_agg('(' || c.id || ', ' || c.attempts || ')' ORDER BY c.id) FILTER (
-    WHERE c.pid IS NULL AND c.claim_expires_at > clock.now + interval '45 seconds' AND c.claim_expires_at < clock.now + c.half_lease
-      AND c.claimed_at < clock.now - c.half_lease) AS missed
-  FROM claim c, clock WHERE c.claim_expires_at >= clock.now GROUP BY c.worker_id) c
-JOIN reported r ON r.worker_id = c.worker_id
-WHERE c.missed IS NOT NULL AND c.held > r.busy
+  SELECT c.worker_id, array_agg('(' || c.job_id || ', ' || c.attempts || ')' ORDER BY c.job_id) AS missed
+  FROM claim c WHERE c.is_abandoned AND c.busy IS NOT NULL GROUP BY c.worker_id) c
 UNION ALL
 -- _doctor_claims reports the long jobs whose leases look valid. A cancel would wait for this handler.
 (SELECT DISTINCT ON (split_part(c.queue, '/tenant=', 1))
    'notice', 'long job', c.queue, c.claimed_at,
-   format('running: job %s is still being processed by %s', c.id, c.worker_id) COLLATE "default",  -- an upgrade cannot change the column
+   format('running: job %s is still being processed by %s', c.job_id, c.worker_id) COLLATE "default",  -- an upgrade cannot change the column
    'SELECT * FROM pg_stat_activity WHERE pid = ' || c.pid || ';  -- to stop the handler: SELECT pg_cancel_backend(' || c.pid || ');'
  FROM claim c, clock WHERE c.pid IS NOT NULL AND c.claim_expires_at < clock.now AND c.claimed_at < clock.now - interval '1 hour'
- ORDER BY split_part(c.queue, '/tenant=', 1), c.claimed_at, c.id);
+ ORDER BY split_part(c.queue, '/tenant=', 1), c.claimed_at, c.job_id);
 
 -- Doctor's checks of privileges: roles that lack some of the grants that they need, and roles that have too many. In an ACL,
 -- grantee 0 is PUBLIC. ops/doctor.sql explains the columns and the placeholders in remedies.
@@ -14073,6 +14114,7 @@ found AS (
     'SELECT * FROM %1$s.fire_schedules();  -- then repeat this call with pg_cron, or start a scheduler:  alkstore run-schedules' AS remedy
   FROM @alkstore@._schedule s CROSS JOIN clock c LEFT JOIN @alkstore@._lock l ON l.name = '__alkstore_scheduler'
   WHERE s.next_run_at < c.now - interval '1 minute' AND s.last_error IS NULL
+    AND s.name NOT IN (SELECT t.name FROM @alkstore@._schedule_state t WHERE t.paused_at IS NOT NULL)
   UNION ALL
   SELECT
     'critical', 'failing schedule', s.name, s.next_run_at, 'overdue: the job could not be enqueued: ' || s.last_error,
@@ -14082,11 +14124,14 @@ found AS (
   SELECT
     CASE d.runs_ahead WHEN 0 THEN 'critical' ELSE 'warning' END, 'calendar ending', d.name, NULL,
     CASE d.runs_ahead WHEN 0 THEN 'no runs are planned' WHEN 1 THEN 'only 1 run is planned' ELSE 'only ' || d.runs_ahead || ' runs are planned' END,
-    'SELECT * FROM %1$s.planned_runs WHERE name = %2$s;  -- add runs with extend_calendar or, for a periodic task, start its worker'
-      || '; if one is running, check its log for a missing time zone (pip install tzdata)'
+    'SELECT * FROM %1$s.planned_runs WHERE name = %2$s;  -- ' || CASE
+      WHEN starts_with(d.spec, 'cron ') THEN 'run a Node.js worker of alkstore 0.36.0 or later, which adds runs; if one is running, check its log'
+      ELSE 'add runs with extend_calendar or, for a periodic task, start its worker'
+        || '; if one is running, check its log for a missing time zone (pip install tzdata)'
+    END
   -- schedule_details counts with a subquery, whose estimated cost for thousands of calendars would trigger JIT compilation.
   FROM (
-    SELECT s.name, coalesce(p.runs, 0) AS runs_ahead
+    SELECT s.name, s.spec, coalesce(p.runs, 0) AS runs_ahead
     FROM @alkstore@._schedule s LEFT JOIN (
       SELECT r.name, count(*) AS runs FROM @alkstore@._planned_run r WHERE r.run_at > (SELECT c.now FROM clock c) GROUP BY r.name) p USING (name)
     WHERE s.interval_s = 0) d
@@ -14165,7 +14210,7 @@ ORDER BY split_part(s.queue, '/tenant=', 1), s.removed_at, s.job_id;
 
 CREATE OR REPLACE VIEW @alkstore@._doctor_queues AS
 WITH clock AS (SELECT @alkstore@._now() AS now),
-running AS MATERIALIZED (SELECT nullif(current_setting('alkstore._running', true), '')::jsonb AS pids),  -- see _doctor_jobs
+running AS MATERIALIZED (SELECT @alkstore@._running_handlers() AS pids),  -- on Citus, `condition` cannot see these locks
 -- One row for each queue, and a further one for each worker's valid claims and lapsed claims.
 work AS MATERIALIZED (
   SELECT
@@ -14254,8 +14299,7 @@ behind AS (
     b.has_tenants AND b.base NOT IN (TABLE in_database)
       AND b.base NOT IN (SELECT w.base FROM work w WHERE w.processing > 0 AND w.queue <> w.base) AS may_skip_tenants,
     s.queue IS NOT NULL AS is_served, s.has_idle,
-    '; all handlers ' || CASE WHEN b.base IN (TABLE in_database) THEN '' ELSE '(--concurrency) ' END || 'are busy, and ' || longest.text
-      AS all_busy,
+    '; all handlers are busy, and ' || longest.text AS all_busy,
     CASE WHEN longest.run_s >= 120 THEN '; ' || longest.text END AS slow_job,
     replace(replace(b.state, ' tenant', ''), ' shared', '') AS finding,
     b.claimable || CASE b.claimable WHEN 1 THEN ' job is' ELSE ' jobs are' END || ' ready to run' AS detail
@@ -14333,7 +14377,7 @@ needs_children AS MATERIALIZED (
 SELECT
   CASE WHEN b.had_worker THEN 'critical' ELSE 'warning' END AS severity,
   b.finding, b.queue AS subject, b.since, 'behind, and has no worker: ' || b.detail AS detail,
-  '-- start a worker:  ' || (SELECT m.text FROM command m WHERE m.queue = b.queue) AS remedy
+  '-- start the queue''s worker, in any language; for example:  ' || (SELECT m.text FROM command m WHERE m.queue = b.queue) AS remedy
 FROM (SELECT b.*, b.queue IN (SELECT a.queue FROM @alkstore@._activity a) AS had_worker FROM behind b WHERE b.finding = 'no worker') b, clock c
 -- After a restart of the server, the workers need time to reconnect and check in.
 WHERE NOT (b.had_worker AND c.now - date_trunc('second', pg_postmaster_start_time()) BETWEEN '0 s' AND '45 s')
@@ -14345,7 +14389,7 @@ SELECT
     || CASE WHEN b.has_idle THEN 'a worker is idle, so read its log, and look for an open transaction that has locked these jobs'
       WHEN b.queue IN (TABLE in_database)
       THEN 'schedule more calls of run_jobs with cron.schedule, each with its own worker_id, or make the handler faster'
-      ELSE 'raise --concurrency, add workers, or make the handler faster' END
+      ELSE 'add workers, raise their concurrency, or make the handler faster' END
     || CASE WHEN b.may_skip_tenants THEN '; to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants' ELSE '' END
 FROM behind b
 WHERE b.finding = 'falls behind' AND (b.has_idle OR b.all_busy IS NOT NULL OR b.waits > interval '5 minutes')
@@ -14365,7 +14409,7 @@ FROM flood f
 UNION ALL
 SELECT
   'notice', b.finding, b.queue, b.since,
-  CASE WHEN b.shared THEN 'held by its shared limit of ' ELSE 'held by its limit of ' END
+  'behind, and held by its ' || CASE WHEN b.shared THEN 'shared limit of ' ELSE 'limit of ' END
     || concat_ws(' and ', h.concurrency || ' at once', h.rate || ' per ' || CASE h.per_s
       WHEN 1 THEN 'second' WHEN 60 THEN 'minute' WHEN 3600 THEN 'hour' WHEN 86400 THEN 'day' ELSE h.per_s || ' seconds' END)
     || ': ' || b.detail || coalesce(CASE WHEN h.concurrency IS NOT NULL THEN b.slow_job END, '')
@@ -14391,7 +14435,8 @@ SELECT
     WHEN bool_and(w.is_held)
     THEN 'SELECT * FROM %1$s.limits WHERE ' || CASE WHEN bool_or(w.has_tenants) THEN 'split_part(queue, ''/tenant='', 1)' ELSE 'queue' END
       || ' = %2$s;  -- these jobs will be claimed again when the limit allows it'
-    ELSE '-- start a worker, which will claim these jobs again:  ' || (SELECT m.text FROM command m WHERE m.queue = w.queue)
+    ELSE '-- start the queue''s worker, which will claim these jobs again; for example:  '
+      || (SELECT m.text FROM command m WHERE m.queue = w.queue)
   END
 FROM (
   SELECT
@@ -14437,7 +14482,7 @@ WITH clock AS (SELECT @alkstore@._now() AS now),
 claim AS MATERIALIZED (
   SELECT
     j.queue, CASE WHEN starts_with(j.queue, '__alkstore_outbox_') THEN j.queue ELSE split_part(j.queue, '/tenant=', 1) END AS base,
-    j.job_id, j.worker_id, j.condition, j.claimed_at, j.retry_error, j.attempts - j.released AS times
+    j.job_id, j.worker_id, j.condition, j.claimed_at, j.claim_expires_at, j.retry_error, j.attempts - j.released AS times
   FROM @alkstore@.jobs j WHERE j.state = 'processing'
 )
 -- Report only the worst job of each queue. Once that job is gone, the next one appears.
@@ -14461,7 +14506,7 @@ FROM (
   UNION ALL
   (SELECT DISTINCT ON (c.base)
      'notice', 'long job', c.queue, c.job_id, c.claimed_at, format('running: job %s is still being processed by %s', c.job_id, c.worker_id)
-   FROM claim c, clock WHERE c.condition = 'processing' AND c.claimed_at < clock.now - interval '1 hour'
+   FROM claim c, clock WHERE c.condition = 'processing' AND c.claim_expires_at >= clock.now AND c.claimed_at < clock.now - interval '1 hour'
    ORDER BY c.base, c.claimed_at, c.job_id)) w;
 
 -- The history can be large, so this reads only the first index entry of each queue.
@@ -14537,7 +14582,7 @@ SELECT
   'notice', 'idle consumer', i.stream, min(i.since),
   'idle: ' || string_agg(i.consumer || ' has ' || i.lag || CASE i.lag WHEN 1 THEN ' unread event' ELSE ' unread events' END, ', ' ORDER BY i.since),
   'SELECT * FROM %1$s.consumers WHERE stream = %2$s AND greatest(saved_at, oldest_unread_at) < now() - interval ''1 hour'';'
-  '  -- to remove these consumers: SELECT %1$s.unsubscribe(stream, consumer) FROM %1$s.consumers'
+  '  -- to remove these consumers: SELECT count(%1$s.unsubscribe(stream, consumer)) FROM %1$s.consumers'
   ' WHERE stream = %2$s AND greatest(saved_at, oldest_unread_at) < now() - interval ''1 hour'';'
 FROM (SELECT c.*, greatest(c.saved_at, c.oldest_unread_at) AS since FROM @alkstore@.consumers c WHERE c.lag > 0) i, clock c
 WHERE i.since < c.now - interval '1 hour' GROUP BY i.stream
@@ -14561,11 +14606,6 @@ DECLARE
   highest_job_id bigint := greatest(
     (SELECT max(j.id) FROM @alkstore@._job j), (SELECT max(d.id) FROM @alkstore@._dead_job d), (SELECT max(a.job_id) FROM @alkstore@._attempt a));
 BEGIN
-  -- A running handler of run_jobs can neither check in nor commit a heartbeat, but it holds an advisory lock for its job. The views
-  -- must not read pg_locks beside the jobs, so this setting gives them an object that maps each lock's key to its process.
-  PERFORM set_config('alkstore._running', coalesce(jsonb_object_agg((l.classid::bigint << 32) | l.objid::bigint, l.pid), '{}')::text, true)
-  FROM pg_catalog.pg_locks l JOIN pg_catalog.pg_database d ON d.oid = l.database
-  WHERE d.datname = current_database() AND l.locktype = 'advisory' AND l.objsubid = 1 AND l.mode = 'ShareLock';
   RETURN QUERY TABLE @alkstore@._doctor_queues;
   RETURN QUERY TABLE @alkstore@._doctor_claims;
   RETURN QUERY TABLE @alkstore@._doctor_history;
@@ -15269,14 +15309,50 @@ Example:
 --
 -- A procedure that commits can have neither SECURITY DEFINER nor a SET clause. It therefore runs with the caller's privileges, and
 -- sets search_path first and after every COMMIT but the last. Its declarations are resolved before that, so they qualify every name.
--- The steps are blocks, because the caller would need a grant on each private function.
+-- Most steps are blocks, because the caller would need a grant on each private function.
 --
 -- Only the handler's transaction has the default isolation level. Above READ COMMITTED, concurrent claims and check-ins would fail.
 --
--- Changes: only through public calls and the handler.
+-- Changes: only through public calls, _recover_jobs and the handler.
 -- Locks: those of the calls, until the next COMMIT. A live call always has a lock that protects its claim from step 2 of another call:
 --   the job's row while the handler runs, and otherwise claim_lock, shared. That is a session lock, because it must outlast a COMMIT.
---   The handler's transaction also takes an advisory lock for its job, by which doctor knows that the handler is running.
+--   The handler's transaction also takes advisory locks for its job and its worker, by which the views know that it is running
+--   (ops/running_handlers.sql).
+
+-- Step 2 of run_jobs. A job that was interrupted once can run again at once. After a second time, the job itself may be ending its
+-- sessions. It then backs off like a failed job, or it would come first in every call, and keep its slot under a limit.
+--
+-- Locks: as in end_claims.sql, which also explains the search. This one includes expired leases, which a slow death leaves.
+CREATE OR REPLACE FUNCTION @alkstore@._recover_jobs(queue text, worker_id text) RETURNS void
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off SET jit = off
+AS $$
+DECLARE
+  min_backoff_base_s CONSTANT int := 150;  -- longer than the minute between two calls of pg_cron
+  ids bigint[];
+  job record;
+BEGIN
+  queue := @alkstore@._pin_shard(@alkstore@._check_name('queue', queue));
+  worker_id := @alkstore@._check_name('worker_id', worker_id);
+  ids := ARRAY(
+    SELECT j.id FROM @alkstore@._job j WHERE j.queue = _recover_jobs.queue AND NOT j.ready AND j.worker_id = _recover_jobs.worker_id
+    UNION ALL
+    SELECT j.id FROM @alkstore@._job j
+    WHERE j.queue >= _recover_jobs.queue || '/tenant=' AND j.queue < _recover_jobs.queue || '/tenant>' AND NOT j.ready
+      AND j.worker_id = _recover_jobs.worker_id);
+  FOR job IN
+    SELECT j.id, j.queue, j.lapsed, j.attempts - j.released AS used, j.max_attempts, j.backoff_base_s FROM @alkstore@._job j
+    WHERE j.id = ANY (ids) AND j.worker_id = _recover_jobs.worker_id ORDER BY j.id FOR NO KEY UPDATE SKIP LOCKED
+  LOOP
+    IF job.lapsed AND job.used < job.max_attempts THEN  -- never true of a stand-in (stand_ins.sql)
+      PERFORM @alkstore@._retry(
+        job.queue, job.id, job.used, job.max_attempts, greatest(job.backoff_base_s, min_backoff_base_s),
+        'the job was interrupted again, and may be ending the session of run_jobs', NULL);
+    ELSE
+      PERFORM @alkstore@._end_claims(job.queue, worker_id, abs(job.id), NULL, NULL, with_keyed => true);
+    END IF;
+  END LOOP;
+END $$;
 
 CREATE OR REPLACE PROCEDURE @alkstore@.run_jobs(
   queue text,
@@ -15362,7 +15438,7 @@ BEGIN
 
     -- 2. Once in each call, end this worker ID's claims that no lock protects, because their calls have ended.
     IF NOT has_recovered AND pg_try_advisory_xact_lock(claim_lock) THEN
-      PERFORM @alkstore@.end_claims(queue, worker_id);
+      PERFORM @alkstore@._recover_jobs(queue, worker_id);
       has_recovered := true;
       CONTINUE;
     END IF;
@@ -15508,7 +15584,8 @@ BEGIN
         PERFORM pg_advisory_unlock_shared(claim_lock);
         CONTINUE;
       END IF;
-      PERFORM pg_advisory_unlock_shared(claim_lock), pg_advisory_xact_lock_shared(hashtextextended('alkstore.run_jobs', job.job_id));
+      PERFORM pg_advisory_unlock_shared(claim_lock), pg_advisory_xact_lock_shared(hashtextextended('alkstore.run_jobs', job.job_id)),
+        pg_advisory_xact_lock_shared(hashtextextended('alkstore.run_jobs ' || worker_id || ' ' || queue, 1));
       started_at := clock_timestamp();
       BEGIN
         PERFORM set_config('search_path', caller_path, true);  -- for the handler and its deferred triggers
@@ -15583,7 +15660,7 @@ BEGIN
       attempts := attempts || jsonb_build_object(
         'task', left(task_name, 200),
         'outcome', outcome,
-        'waited_ms', greatest(floor(1000 * extract(epoch FROM job.claimed_at - job.run_at)), 0),
+        'waited_ms', greatest(floor(1000 * extract(epoch FROM job.claimed_at - greatest(job.run_at, job.created_at))), 0),
         'took_ms', greatest(floor(1000 * extract(epoch FROM clock_timestamp() - started_at)), 0));
     END count_attempt;
 
@@ -16031,7 +16108,7 @@ DECLARE
   target text := coalesce(upgraded, nullif(pg_catalog.current_setting('alkstore.schema', true), ''), '@alkstore@');
   names text[] := '{_job,_dead_job,_keyed_job,_attempt,_child,_batch,_batch_tally,_ended_batch,_status}';
   -- Queries on those tables call these functions, as tools/lint/citus.py checks. Each follows the functions that it calls.
-  node_functions text[] := '{_now,_runs_alone,_needs_choice,_is_of_tenant,_extended_until,_task_name}';
+  node_functions text[] := '{_now,_runs_alone,_needs_choice,_is_of_tenant,_extended_until,_task_name,_running_handlers}';
   name text;
   moved regclass;
   beside text;
@@ -16322,7 +16399,10 @@ BEGIN
       ('{0, 34, 0}', 'SELECT ON', '_held_by_keys', '{claim}'),
       ('{0, 35, 0}', 'EXECUTE ON FUNCTION', 'end_claims', '{run_jobs}'),
       ('{0, 35, 0}', 'EXECUTE ON FUNCTION', 'get_job', '{run_jobs}'),
-      ('{0, 35, 0}', 'EXECUTE ON FUNCTION', 'check_in_tasks', '{run_jobs}')
+      ('{0, 35, 0}', 'EXECUTE ON FUNCTION', 'check_in_tasks', '{run_jobs}'),
+      ('{0, 36, 0}', 'SELECT ON', '_held_claims', '{jobs}'),
+      ('{0, 36, 0}', 'EXECUTE ON FUNCTION', '_recover_jobs', '{run_jobs}'),
+      ('{0, 36, 0}', 'EXECUTE ON FUNCTION', '_running_handlers', '{doctor, jobs, live_job_details, queue_stats, queue_totals, tenant_stats, workers}')
       -- End of generated lines
     ) n (since, privilege, item, held) ON g.name = ANY (n.held::text[])
     WHERE g.privilege IN ('SELECT', 'EXECUTE') AND current_setting('alkstore.upgrade_from')::int[] < n.since::int[]

@@ -293,6 +293,8 @@ DROP VIEW IF EXISTS main.__alkstore_free_task_name;
 --> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_held;
 --> statement-breakpoint
+DROP VIEW IF EXISTS main.__alkstore_held_claims;
+--> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_held_queues;
 --> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_history_records;
@@ -3420,8 +3422,14 @@ BEGIN
     SELECT
       min(missing, coalesce(allowance, missing)) AS wanted,
       -- Jobs that are prefetched in large numbers are short, and cost less in longer turns. Under a shared limit,
-      -- one long turn could use it all.
-      iif(prefetch >= 32 /* large_prefetch */ AND allowance IS NULL, prefetch / 4, 1) AS turn_size
+      -- one long turn could use it all. In the second pass, a turn is at most what the largest limit of the first
+      -- lets a call prefetch, or each pass would get only a few jobs under small limits. Checking this in every pass
+      -- would cost other workloads up to 19%.
+      iif(prefetch >= 32 /* large_prefetch */ AND allowance IS NULL, min(prefetch / 4, (
+        SELECT coalesce(max(coalesce(concurrency - concurrency / 2, prefetch)), prefetch)
+        FROM __alkstore_gathered CROSS JOIN __alkstore_job_2 ON id = job_id
+        LEFT JOIN __alkstore_queue_limit USING (queue)
+        WHERE NEW.pass = 1)), 1) AS turn_size
     FROM (
       SELECT
         NEW.n - taken AS missing,
@@ -5390,11 +5398,11 @@ SELECT
   count(*) FILTER (WHERE condition = 'lapsed') AS lapsed,
   count(*) FILTER (WHERE condition = 'expired') AS expired,
   count(*) FILTER (WHERE condition = 'dead') AS dead,
-  min(run_at) FILTER (WHERE condition = 'ready') AS oldest_ready_at,
+  min(ready_at) FILTER (WHERE condition = 'ready') AS oldest_ready_at,
   count(*) FILTER (WHERE condition = 'waiting') AS waiting,
   max(condition = 'paused') AS paused
 FROM (
-  SELECT queue, condition, run_at FROM alkstore_jobs
+  SELECT queue, condition, max(run_at, created_at) AS ready_at FROM alkstore_jobs
   UNION ALL
   SELECT queue, 'paused', NULL FROM __alkstore_paused_queue
   LIMIT -1)
@@ -5588,6 +5596,15 @@ WHERE l.is_lowest AND (
         json_each(json_array(j.queue, substr(j.queue, 1, instr(j.queue, '/tenant=') - 1)))
       WHERE +j.id > 0 AND j.claim_expires_at >= c.now AND coalesce(j.expires_at, c.now) >= c.now));
 --> statement-breakpoint
+CREATE VIEW IF NOT EXISTS __alkstore_held_claims AS
+SELECT
+  queue, abs(id) AS job_id, worker_id, iif(id > 0, attempts, NULL) AS attempts, claimed_at, claim_expires_at, visibility_timeout_s, busy,
+  busy IS NULL OR id > 0 AND sum(id > 0) OVER (PARTITION BY worker_id) > busy AND now - claimed_at > visibility_timeout_s / 2
+    AND claim_expires_at - now BETWEEN 46 AND visibility_timeout_s / 2 - 1 AS is_abandoned
+FROM __alkstore_clock CROSS JOIN __alkstore_job_2
+LEFT JOIN (SELECT worker_id, sum(busy) AS busy FROM alkstore_workers GROUP BY 1) USING (worker_id)
+WHERE ready = 0 AND claim_expires_at >= now;
+--> statement-breakpoint
 CREATE VIEW IF NOT EXISTS __alkstore_missing(kind, name) AS
 SELECT kind.key, name.value
 FROM json_each(
@@ -5634,37 +5651,37 @@ FROM json_each(
   "__alkstore_erase_setting", "__alkstore_erase_settings", "__alkstore_erase_window", "__alkstore_fail_parent",
   "__alkstore_failed_batch", "__alkstore_find_turns", "__alkstore_fire", "__alkstore_fire_if_retimed",
   "__alkstore_fire_latest", "__alkstore_fire_schedule", "__alkstore_forget_child", "__alkstore_forget_event",
-  "__alkstore_free_task_name", "__alkstore_held", "__alkstore_held_queues", "__alkstore_history_records",
-  "__alkstore_inherit_limit", "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death", "__alkstore_jobs_by_due",
-  "__alkstore_jobs_by_error", "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_retry",
-  "__alkstore_jobs_by_serial_key", "__alkstore_jobs_by_stand_in", "__alkstore_keep_status", "__alkstore_mark_batch",
-  "__alkstore_merge_histograms", "__alkstore_merge_limits", "__alkstore_merge_task_period", "__alkstore_merge_tasks",
-  "__alkstore_missing", "__alkstore_move", "__alkstore_move_to", "__alkstore_move_turn", "__alkstore_next_due_of",
-  "__alkstore_offer", "__alkstore_offer_allowed", "__alkstore_offer_once", "__alkstore_open_batch",
-  "__alkstore_past_activity", "__alkstore_percentile", "__alkstore_plan", "__alkstore_postpone", "__alkstore_promote",
-  "__alkstore_prunable", "__alkstore_prune", "__alkstore_prune_check_ins", "__alkstore_prune_inherited_limits",
-  "__alkstore_prune_keys", "__alkstore_prune_locks", "__alkstore_prune_oldest", "__alkstore_purge_range",
-  "__alkstore_purge_window", "__alkstore_queue_spans", "__alkstore_queues", "__alkstore_record_admitted",
-  "__alkstore_record_attempt", "__alkstore_record_skips", "__alkstore_record_tasks", "__alkstore_refuse_payload",
-  "__alkstore_rejoin_batch", "__alkstore_release", "__alkstore_remember_turn", "__alkstore_replace_job",
-  "__alkstore_rewind", "__alkstore_rewrite", "__alkstore_sample_backlog", "__alkstore_save_scan",
-  "__alkstore_save_schedule", "__alkstore_save_status", "__alkstore_scan_tenant", "__alkstore_scan_tenants",
-  "__alkstore_schedule_clocks", "__alkstore_schedule_failed", "__alkstore_schedule_set", "__alkstore_send_notice",
-  "__alkstore_set_claim_stop", "__alkstore_settle", "__alkstore_skip_until", "__alkstore_start_deleting",
-  "__alkstore_start_search", "__alkstore_store_limit", "__alkstore_store_payload", "__alkstore_sweep_expired",
-  "__alkstore_sweep_step", "__alkstore_take", "__alkstore_take_over", "__alkstore_tell_stand_in",
-  "__alkstore_trim_stream", "__alkstore_turn_state", "__alkstore_unclaimed", "__alkstore_walk_batch", "alkstore_ack",
-  "alkstore_ack_batch", "alkstore_ack_with_results", "alkstore_acquire_lock", "alkstore_active_tenants",
-  "alkstore_activity", "alkstore_add_children", "alkstore_backlog_history", "alkstore_batches", "alkstore_cancel",
-  "alkstore_cancel_batch", "alkstore_cancelled", "alkstore_check_in", "alkstore_check_in_tasks", "alkstore_check_out",
-  "alkstore_child_jobs", "alkstore_child_results", "alkstore_claim", "alkstore_claim_job", "alkstore_claim_next",
-  "alkstore_claim_stop", "alkstore_claim_with_capacity", "alkstore_claim_with_key_prefetch", "alkstore_claimed",
-  "alkstore_claimed_brief", "alkstore_claimed_json", "alkstore_consumers", "alkstore_dead_job_details",
-  "alkstore_dead_jobs", "alkstore_debounce", "alkstore_debounced", "alkstore_deleted", "alkstore_discard",
-  "alkstore_doctor", "alkstore_end_claims", "alkstore_enqueue_once", "alkstore_enqueued_once", "alkstore_erase_tenant",
-  "alkstore_events", "alkstore_extend_calendar", "alkstore_fail", "alkstore_find_claims",
-  "alkstore_finished_job_details", "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat",
-  "alkstore_idempotency_keys", "alkstore_job_history", "alkstore_jobs", "alkstore_lead_schedules",
+  "__alkstore_free_task_name", "__alkstore_held", "__alkstore_held_claims", "__alkstore_held_queues",
+  "__alkstore_history_records", "__alkstore_inherit_limit", "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death",
+  "__alkstore_jobs_by_due", "__alkstore_jobs_by_error", "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death",
+  "__alkstore_jobs_by_retry", "__alkstore_jobs_by_serial_key", "__alkstore_jobs_by_stand_in", "__alkstore_keep_status",
+  "__alkstore_mark_batch", "__alkstore_merge_histograms", "__alkstore_merge_limits", "__alkstore_merge_task_period",
+  "__alkstore_merge_tasks", "__alkstore_missing", "__alkstore_move", "__alkstore_move_to", "__alkstore_move_turn",
+  "__alkstore_next_due_of", "__alkstore_offer", "__alkstore_offer_allowed", "__alkstore_offer_once",
+  "__alkstore_open_batch", "__alkstore_past_activity", "__alkstore_percentile", "__alkstore_plan",
+  "__alkstore_postpone", "__alkstore_promote", "__alkstore_prunable", "__alkstore_prune", "__alkstore_prune_check_ins",
+  "__alkstore_prune_inherited_limits", "__alkstore_prune_keys", "__alkstore_prune_locks", "__alkstore_prune_oldest",
+  "__alkstore_purge_range", "__alkstore_purge_window", "__alkstore_queue_spans", "__alkstore_queues",
+  "__alkstore_record_admitted", "__alkstore_record_attempt", "__alkstore_record_skips", "__alkstore_record_tasks",
+  "__alkstore_refuse_payload", "__alkstore_rejoin_batch", "__alkstore_release", "__alkstore_remember_turn",
+  "__alkstore_replace_job", "__alkstore_rewind", "__alkstore_rewrite", "__alkstore_sample_backlog",
+  "__alkstore_save_scan", "__alkstore_save_schedule", "__alkstore_save_status", "__alkstore_scan_tenant",
+  "__alkstore_scan_tenants", "__alkstore_schedule_clocks", "__alkstore_schedule_failed", "__alkstore_schedule_set",
+  "__alkstore_send_notice", "__alkstore_set_claim_stop", "__alkstore_settle", "__alkstore_skip_until",
+  "__alkstore_start_deleting", "__alkstore_start_search", "__alkstore_store_limit", "__alkstore_store_payload",
+  "__alkstore_sweep_expired", "__alkstore_sweep_step", "__alkstore_take", "__alkstore_take_over",
+  "__alkstore_tell_stand_in", "__alkstore_trim_stream", "__alkstore_turn_state", "__alkstore_unclaimed",
+  "__alkstore_walk_batch", "alkstore_ack", "alkstore_ack_batch", "alkstore_ack_with_results", "alkstore_acquire_lock",
+  "alkstore_active_tenants", "alkstore_activity", "alkstore_add_children", "alkstore_backlog_history",
+  "alkstore_batches", "alkstore_cancel", "alkstore_cancel_batch", "alkstore_cancelled", "alkstore_check_in",
+  "alkstore_check_in_tasks", "alkstore_check_out", "alkstore_child_jobs", "alkstore_child_results", "alkstore_claim",
+  "alkstore_claim_job", "alkstore_claim_next", "alkstore_claim_stop", "alkstore_claim_with_capacity",
+  "alkstore_claim_with_key_prefetch", "alkstore_claimed", "alkstore_claimed_brief", "alkstore_claimed_json",
+  "alkstore_consumers", "alkstore_dead_job_details", "alkstore_dead_jobs", "alkstore_debounce", "alkstore_debounced",
+  "alkstore_deleted", "alkstore_discard", "alkstore_doctor", "alkstore_end_claims", "alkstore_enqueue_once",
+  "alkstore_enqueued_once", "alkstore_erase_tenant", "alkstore_events", "alkstore_extend_calendar", "alkstore_fail",
+  "alkstore_find_claims", "alkstore_finished_job_details", "alkstore_fire_schedules", "alkstore_fired",
+  "alkstore_heartbeat", "alkstore_idempotency_keys", "alkstore_job_history", "alkstore_jobs", "alkstore_lead_schedules",
   "alkstore_limit_usage", "alkstore_limits", "alkstore_live_job_details", "alkstore_locks", "alkstore_messages",
   "alkstore_next_due", "alkstore_notices", "alkstore_notify", "alkstore_parents", "alkstore_pause",
   "alkstore_pause_schedule", "alkstore_payload_limit", "alkstore_planned_runs", "alkstore_publish",
@@ -5864,7 +5881,7 @@ SELECT
     WHEN 'no worker' THEN 'behind, and has no worker'
     WHEN 'paused' THEN 'waiting in a paused queue'
     WHEN 'held by limit' THEN
-      iif(shared, 'held by its shared limit of ', 'held by its limit of ')
+      iif(shared, 'behind, and held by its shared limit of ', 'behind, and held by its limit of ')
         || coalesce(concurrency || ' at once' || iif(rate IS NULL, '', ' and '), '')
         || coalesce(rate || ' per ' || CASE per_s
           WHEN 1 THEN 'second' WHEN 60 THEN 'minute' WHEN 3600 THEN 'hour' WHEN 86400 THEN 'day' ELSE per_s || ' seconds' END, '')
@@ -5874,7 +5891,7 @@ SELECT
       jobs || iif(jobs = 1, ' job is', ' jobs are'))
     || ' ready to run' || iif(finding = 'flooding tenant' AND rate, ', within its limit of ' || rate || ' per ' || per_s || ' s', '')
     || iif(finding IN ('falls behind', 'flooding tenant') AND longest_job,
-      '; all handlers (--concurrency) are busy, and job ' || longest_job || ' has run the longest, for '
+      '; all handlers are busy, and job ' || longest_job || ' has run the longest, for '
         || iif(now - claimed_at < 120, (now - claimed_at) || iif(now - claimed_at = 1, ' second', ' seconds'),
           ((now - claimed_at) / 60) || ' minutes'), '')
     || coalesce((
@@ -5883,11 +5900,12 @@ SELECT
       ORDER BY since, job_id), '')
     || iif(finding = 'held by limit' AND queue <> base AND is_sharing NOTNULL, '; the queue''s limit also holds this tenant', ''),
   CASE finding
-    WHEN 'no worker' THEN '-- start a worker:  ' || (SELECT m.line FROM command m WHERE m.queue = behind.queue)
+    WHEN 'no worker' THEN '-- start the queue''s worker, in any language; for example:  '
+      || (SELECT m.line FROM command m WHERE m.queue = behind.queue)
     WHEN 'paused' THEN 'INSERT INTO alkstore_resume(queue) VALUES (%quoted);'
     WHEN 'falls behind' THEN
       'SELECT * FROM alkstore_activity WHERE queue = %quoted ORDER BY minute DESC LIMIT 60;  -- '
-        || iif(has_idle, 'a worker is idle, so read its log', 'raise --concurrency, add workers, or make the handler faster')
+        || iif(has_idle, 'a worker is idle, so read its log', 'add workers, raise their concurrency, or make the handler faster')
         || coalesce('; ' || tenants_hint, '')
     WHEN 'flooding tenant' THEN
       'SELECT task, count(*) FROM alkstore_live_job_details WHERE full_queue = %quoted GROUP BY task;  -- '
@@ -5935,7 +5953,8 @@ SELECT
     iif(sum(unshared) = 0, 'SELECT * FROM alkstore_shared_limits WHERE queue', 'SELECT * FROM alkstore_limits WHERE '
       || iif(sum(of_tenants), 'substr(queue, 1, instr(queue || ''/tenant='', ''/tenant='') - 1)', 'queue'))
       || ' = %quoted;  -- these jobs will be claimed again when the limit allows it',
-    '-- start a worker, which will claim these jobs again:  ' || (SELECT m.line FROM command m WHERE m.queue = lost.queue))
+    '-- start the queue''s worker, which will claim these jobs again; for example:  '
+      || (SELECT m.line FROM command m WHERE m.queue = lost.queue))
 FROM (
   SELECT
     base AS queue, worker_id, sum(jobs) AS jobs, min(since) AS since, sum(is_used_up IS NULL AND is_sharing IS NULL) AS unheld,
@@ -6065,37 +6084,20 @@ SELECT
 FROM alkstore_workers GROUP BY worker_id HAVING max(handlers) = 0
 UNION ALL
 SELECT
-  'warning', 'silent worker', worker_id, max(seen_at, claimed) AS since,
-  'silent: the worker holds ' || n || iif(n = 1, ' job', ' jobs') || ', but has stopped checking in',
-  'SELECT *' || jobs || '  -- if it is dead, run alkstore end-claims, or: '
-    || 'INSERT INTO alkstore_end_claims(queue, worker_id) SELECT DISTINCT queue, worker_id' || jobs
+  'warning', 'silent worker', worker_id, iif(is_shared, NULL, max(seen_at, claimed)) AS since,
+  iif(is_shared, 'one process with this ID checks in, but another has stopped sending heartbeats for ' || n,
+    'silent: the worker holds ' || n || ', but has stopped checking in'),
+  'SELECT *' || jobs || iif(is_shared,
+    '  -- if that process is dead: INSERT INTO alkstore_end_claims(queue, worker_id, job_id) SELECT queue, worker_id, job_id FROM alkstore_jobs'
+      || ' WHERE (job_id, attempts) IN (VALUES ' || missed || ');',
+    '  -- if it is dead, run alkstore end-claims, or: INSERT INTO alkstore_end_claims(queue, worker_id) SELECT DISTINCT queue, worker_id' || jobs)
 FROM (
-  SELECT worker_id, now, count(*) AS n, max(claimed_at) AS claimed, ' FROM alkstore_jobs WHERE worker_id = %quoted;' AS jobs
-  FROM __alkstore_clock CROSS JOIN __alkstore_job_2
-  WHERE (SELECT min(seen_at) FROM __alkstore_worker WHERE handlers >= 0) < now - 45 AND ready = 0 AND claim_expires_at >= now
-    AND +id > 0  -- hides stand-ins (queue/stand_ins.sql)
-  GROUP BY 1)
-JOIN (SELECT worker_id, max(seen_at) AS seen_at FROM __alkstore_worker WHERE handlers >= 0 GROUP BY 1) USING (worker_id)
-WHERE since < now - 45
-UNION ALL
--- A live process can check in under a dead one's ID. The ID then holds more claims than it reports as busy, and some have missed a
--- heartbeat. The last 45 seconds of a lease are left out, because a graceful shutdown shortens its leases to about that.
-SELECT
-  'warning', 'silent worker', worker_id, NULL,
-  'one process with this ID checks in, but another has stopped sending heartbeats for ' || n || iif(n = 1, ' job', ' jobs'),
-  'SELECT * FROM alkstore_jobs WHERE worker_id = %quoted;  -- if that process is dead: '
-    || 'INSERT INTO alkstore_end_claims(queue, worker_id, job_id) SELECT queue, worker_id, job_id FROM alkstore_jobs'
-    || ' WHERE (job_id, attempts) IN (VALUES ' || missed || ');'
-FROM (
-  SELECT worker_id, count(*) AS held, count(missed) AS n, group_concat(missed, ', ') AS missed
-  FROM (
-    SELECT worker_id, CASE
-      WHEN claim_expires_at - now BETWEEN 46 AND visibility_timeout_s / 2 - 1 AND now - claimed_at > visibility_timeout_s / 2
-      THEN printf('(%d, %d)', id, attempts) END AS missed
-    FROM __alkstore_clock CROSS JOIN __alkstore_job_2
-    WHERE (SELECT max(seen_at) FROM __alkstore_worker) >= now - 30 AND ready = 0 AND claim_expires_at >= now AND +id > 0)
-  GROUP BY 1) c
-WHERE n > 0 AND held > (SELECT sum(busy) FROM alkstore_workers WHERE worker_id = c.worker_id)
+  SELECT
+    worker_id, busy NOTNULL AS is_shared, count(*) || iif(count(*) = 1, ' job', ' jobs') AS n, max(claimed_at) AS claimed,
+    group_concat(printf('(%d, %d)', job_id, attempts), ', ') AS missed, ' FROM alkstore_jobs WHERE worker_id = %quoted;' AS jobs
+  FROM __alkstore_held_claims WHERE EXISTS (SELECT 1 FROM __alkstore_worker) AND is_abandoned AND attempts NOTNULL GROUP BY 1)
+JOIN (SELECT worker_id, max(seen_at) AS seen_at FROM __alkstore_worker WHERE handlers >= 0 GROUP BY 1) USING (worker_id), __alkstore_clock
+WHERE is_shared OR since < now - 45
 UNION ALL
 SELECT
   'notice', 'idle consumer', stream, min(since),
@@ -6121,6 +6123,7 @@ WITH found(severity, finding, subject, since, detail, remedy) AS (
     'INSERT INTO alkstore_fire_schedules DEFAULT VALUES;  -- then start a scheduler:  alkstore run-schedules'
   FROM __alkstore_clock c CROSS JOIN alkstore_schedules s LEFT JOIN __alkstore_lock l ON l.name = '__alkstore_scheduler'
   WHERE s.next_run_at < c.now - 60 AND s.last_error IS NULL
+    AND s.name NOT IN (SELECT name FROM __alkstore_schedule_state WHERE paused_at NOTNULL)
   UNION ALL
   SELECT
     'critical', 'failing schedule', name, next_run_at, 'overdue: the job could not be enqueued: ' || last_error,
@@ -6131,9 +6134,11 @@ WITH found(severity, finding, subject, since, detail, remedy) AS (
   SELECT
     iif(runs_ahead = 0, 'critical', 'warning'), 'calendar ending', name, NULL,
     CASE runs_ahead WHEN 0 THEN 'no runs are planned' WHEN 1 THEN 'only 1 run is planned' ELSE 'only ' || runs_ahead || ' runs are planned' END,
-    'SELECT * FROM alkstore_planned_runs WHERE name = %quoted;  -- add runs with alkstore_extend_calendar or, for a periodic task,'
-      || ' start its worker; if one is running, check its log for a missing time zone (pip install tzdata)'
-  FROM alkstore_schedule_details WHERE runs_ahead < 32
+    'SELECT * FROM alkstore_planned_runs WHERE name = %quoted;  -- ' || iif(
+      spec GLOB 'cron *', 'run a Node.js worker of alkstore 0.36.0 or later, which adds runs; if one is running, check its log',
+      'add runs with alkstore_extend_calendar or, for a periodic task,'
+        || ' start its worker; if one is running, check its log for a missing time zone (pip install tzdata)')
+  FROM alkstore_schedule_details JOIN __alkstore_schedule_2 USING (name) WHERE runs_ahead < 32
   UNION ALL
   SELECT
     iif(last_run_at > lost_run_at, 'notice', 'warning'), 'skipped run', name, lost_run_at,
