@@ -101,5 +101,6 @@ def test_beside_a_web_server_the_application_ends_the_worker(node_copy, target, 
 def test_the_systems_node_can_require_the_worker(node_copy):
     script = 'console.log(Object.keys(require("alkstore")).join())'
     (node_copy / "exports.cjs").write_text(script)
-    names = "Decline,Fail,Job,Retry,Snooze,cancel,enqueue,enqueueBatch,getStatus,install,work"
+    names = "Decline,Fail,Job,Retry,Snooze,cancel,enqueue,enqueueBatch,"
+    names += "getSchedules,getStatus,install,schedule,unschedule,work"
     assert output("node", node_copy / "exports.cjs") == f"{names}\n"

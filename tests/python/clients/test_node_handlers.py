@@ -166,7 +166,7 @@ def test_hooks_report_readiness_and_errors_and_cannot_break_the_worker(run_node,
         });"""
     printed, log = run_node(code)
     assert printed.splitlines() == ["ready", "fail", "true fail", "snooze", "ack"]
-    assert log.startswith(f"queue webhooks/tenant=acme: job {failing}: attempt 1 failed: Error: no")
+    assert log.startswith(f"queue webhooks/tenant=acme: job {failing}: failed permanently after")
     assert log.endswith("queue webhooks: onError failed: Error: the tracker is down\n")
 
 
