@@ -193,7 +193,8 @@ def test_doctor_names_the_worst_held_and_paused_tenant(command, store, clock):
     check_in(store, "w", "q", 4, busy=2)
     found = findings(command)
     assert {name: row["detail"].partition("minutes ")[2] for name, row in found.items()} == {
-        "held by limit": "held by its limit of 1 at once: 2 jobs are ready to run (tenant heir)",
+        "held by limit": "behind, and held by its limit of 1 at once: 2 jobs are ready to run "
+        "(tenant heir)",
         "paused": f"waiting in a paused queue: 3 jobs are ready to run (tenant {ODD})",
     }
     execute(store, found["paused"]["remedy"])
