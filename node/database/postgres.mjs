@@ -140,10 +140,12 @@ export function postgres(pool, listener, schemaName) {
       return (await pool.query(sql, [within_s])).map((row) => row.name);
     },
 
+    // Without a condition of its own, schedule_details would count the runs of all calendars.
     shortCalendars(names) {
       const sql = `WITH calendar AS MATERIALIZED (
           SELECT name, spec, runs_ahead::float8, date_part('epoch', planned_until) AS until_s, date_part('epoch', ${schema}._now()) AS now_s
-          FROM ${schema}.schedules JOIN ${schema}.schedule_details USING (name) WHERE name = ANY ($1) AND ${lockTimeout})
+          FROM ${schema}.schedules s JOIN ${schema}.schedule_details d USING (name)
+          WHERE s.name = ANY ($1) AND d.name = ANY ($1) AND ${lockTimeout})
         SELECT * FROM calendar WHERE spec LIKE '${CRON_PREFIX}%' AND (runs_ahead < ${MIN_RUNS} OR until_s < now_s + ${MIN_PLAN_S})`;
       return pool.query(sql, [names]);
     },

@@ -267,6 +267,22 @@ def test_a_running_worker_counts_only_calendars_that_are_about_to_fire(run):
     assert " ".join(run(HURRY + code)) == "1 queue idle: extend_calendar failed: Error: outage"
 
 
+@on_postgres
+def test_a_check_counts_only_the_runs_of_the_named_calendars(run):
+    code = r"""
+        for (const name of "abc") await schedule(db, name, "@daily", "q", 1);
+        const { query } = pg.Pool.prototype;
+        let check;
+        pg.Pool.prototype.query = function (statement, ...rest) {
+          if (/runs_ahead/.test(statement.text)) check = statement.text;
+          return query.call(this, statement, ...rest);
+        };
+        await drain(show);
+        const { rows } = await db.query(`EXPLAIN ANALYZE ${check}`, [["a", "b"]]);
+        console.log(...new Set(JSON.stringify(rows).match(/(?<=_planned_run[^}]*)loops=\d+/g)));"""
+    assert run(code) == ["loops=2"]
+
+
 @on_sqlite
 def test_other_calendars_are_left_alone_and_a_bad_one_stops_no_other(
     run_node, clock, store, select
