@@ -57,7 +57,7 @@ def test_a_deploy_keeps_a_pause_and_fires_nothing_twice(run, store, clock, selec
         await Promise.all([drain(show), drain(show)]);"""
     assert run(deploy) == []
     clock.advance(HOUR)
-    assert run(deploy + deploy) == ["digest", "poll"]
+    assert sorted(run(deploy + deploy)) == ["digest", "poll"]
     store.pause_schedule("digest")
     clock.advance(HOUR)
     assert run(deploy) == ["poll"]
