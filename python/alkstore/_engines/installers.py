@@ -31,7 +31,7 @@ SCHEMA_VERSION: str = re.findall(
 )[0]
 
 #: The oldest schema that has every call and column that this package uses.
-OLDEST_SCHEMA = "0.34.0"
+OLDEST_SCHEMA = "0.36.0"
 
 # Matches the schema name as an identifier, or in a literal that names the schema or one of its
 # objects. It also matches comments and other literals, so that `_mark_schema` can skip them whole.
