@@ -180,12 +180,10 @@ def _check_time(row: Row, calendar: Calendar | None, moment: datetime, now: int)
     if at in (row["last_skipped_at"], row["last_run_at"]):  # even if the spec has changed since
         return None
     if (nearest := _nearest_runs(row, calendar, int(at))) and at not in nearest:
-        times = " and ".join(local_time(run, calendar and calendar.zone) for run in nearest)
+        times = " and ".join(local_time(run, _expression_and_zone(row)[1]) for run in nearest)
         return f"is not a run time of schedule {row['name']!r}; it runs at {times}"
     is_waiting = at >= row["next_run_at"]
-    if (
-        calendar and row["planned"] == []
-    ):  # it has run out, and a scheduler will plan what it missed
+    if calendar and row["planned"] == []:  # a scheduler will plan what it has missed
         is_waiting = at > max(row["last_run_at"] or row["created_at"], row["last_skipped_at"] or 0)
     if (nearest or row["spec"].startswith(_CRON)) and is_waiting and not row["paused"]:
         return "is still waiting for a scheduler, and could run twice; start a scheduler first"
