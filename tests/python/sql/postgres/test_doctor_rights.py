@@ -134,7 +134,7 @@ def test_manual_grants_are_reported_only_if_they_are_unusable(
     doctor_db.run("GRANT EXECUTE ON FUNCTION alkstore.enqueue TO clerk")
     assert doctor_db.findings() == []
     doctor_db.run("GRANT SELECT ON alkstore.queue_stats TO clerk")
-    with pytest.raises(psycopg.errors.InsufficientPrivilege, match="_now|_running_handlers"):
+    with pytest.raises(psycopg.errors.InsufficientPrivilege, match=r"_now|_running_handlers"):
         clerk.execute("SELECT * FROM alkstore.queue_stats")
     remedy = "SELECT alkstore.grant_viewer('clerk');"
     lacks = (
