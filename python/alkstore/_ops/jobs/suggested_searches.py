@@ -59,7 +59,9 @@ def _count_sql(views: Views, source: str, phrases: Sequence[str], lenient: bool)
     # Without CASE, SQLite would evaluate every part of a condition.
     tests = [f"CASE WHEN {has_phrase(views, 'error', p, lenient)} THEN 1 END" for p in phrases]
     grouping = f"GROUP BY {', '.join(str(n + 3) for n in range(len(tests)))}" if tests else ""
-    error = "lower(last_error)" if lenient else "last_error || ''"
+    # Joining the lines changes no result, but lets a plain search find most phrases.
+    error = "lower(last_error)" if lenient else "last_error"
+    error = f"replace(replace({error}, '\n  ', ' '), '\n', ' ')"
     # The LIMIT keeps the subquery apart, so that each error is decompressed and converted once.
     return f"""SELECT {", ".join(["count(*), max(job_id)", *tests])}
         FROM (SELECT job_id, {error} AS error FROM {source} LIMIT {2**31}) errors {grouping}"""
