@@ -18,6 +18,7 @@ from bench.harness.databases import Database, Postgres, temporary_databases
 from bench.harness.rounds import Figures, interleave, ratio
 
 FIXTURES = ("alkstore_url", "newly_installed")
+ONLY_THIS_PLUGIN = ("--disable-plugin-autoload", "-p", "alkstore.pytest_plugin")
 TESTS = """
 import os
 import pytest
@@ -55,7 +56,7 @@ def seconds(database: Database, tests: int, fixture: str) -> float:
     with TemporaryDirectory() as folder:
         Path(folder, "test_jobs.py").write_text(TESTS.format(tests=tests, fixture=fixture))
         started = time.perf_counter()
-        command = [sys.executable, "-m", "pytest"]
+        command = [sys.executable, "-m", "pytest", *ONLY_THIS_PLUGIN]
         done = subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True)
     if done.returncode:
         sys.exit(f"The tests with {fixture} failed:\n{(done.stdout + done.stderr)[-2000:]}")
