@@ -168,7 +168,7 @@ def test_a_backlog_under_a_shared_limit_mutes_the_base_queue_too(store, work, sq
     queue, payloads = store.queue("q"), []
     is_requested = "SELECT alkstore._wake_requested('q') IS TRUE"
     queue.set_shared_limit(concurrency=5)
-    queue.tenant("a").enqueue("tenant")
+    queue.tenant("a").enqueue_batch(["tenant"] * 50)  # with fewer, the worker can run out of jobs
 
     def handle(job):
         payloads.append(job.payload)
