@@ -13548,7 +13548,7 @@ BEGIN
         array_to_string(dumped, '.'), @alkstore@.version());
   ELSIF dumped < installed THEN
     RAISE WARNING 'restoring a dump of alkstore % into version %', array_to_string(dumped, '.'), @alkstore@.version()
-      USING HINT = 'The rows need no conversion. Call the grant functions again, so that the roles can make the newer calls.';
+      USING HINT = 'The rows need no conversion. Call the grant functions again, because calls and views can need newer grants.';
   END IF;
   RETURN NULL;
 END $$;
