@@ -320,9 +320,14 @@ def test_tenants_keep_their_turns_under_a_shared_limit(admin, worker):
 def test_jobs_take_effect_once_and_in_order_while_connections_are_killed(admin, worker_url):
     poison = "PERFORM pg_terminate_backend(pg_backend_pid()), pg_sleep(60)"
     enqueue(admin, poison, "max_attempts => 2, visibility_timeout_s => 1")
+    # Job 7 is interrupted twice, as any other can be by chance.
     admin.execute("""
+        CREATE SEQUENCE runs;
+        GRANT USAGE ON SEQUENCE runs TO PUBLIC;
         SELECT alkstore.enqueue(
-          'q/tenant=' || n % 10, json_build_object('n', n, 'do', 'PERFORM pg_sleep(0.005)'),
+          'q/tenant=' || n % 10, json_build_object('n', n, 'do', CASE n
+            WHEN 7 THEN 'PERFORM pg_terminate_backend(pg_backend_pid()) WHERE nextval(''runs'') < 3'
+            ELSE 'PERFORM pg_sleep(0.005)' END),
           serial_key => (n % 100)::text, max_attempts => 100, visibility_timeout_s => 1)
         FROM generate_series(1, 600) n
     """)
@@ -330,6 +335,10 @@ def test_jobs_take_effect_once_and_in_order_while_connections_are_killed(admin, 
     kill = """
         SELECT pg_terminate_backend(pid) FROM pg_stat_activity
         WHERE datname = current_database() AND query LIKE 'CALL%' ORDER BY random() LIMIT 1
+    """
+    end_backoff = """
+        SELECT alkstore.reschedule(queue, job_id, delay_s => 0) FROM alkstore.jobs
+        WHERE condition = 'delayed'
     """
     kills = []
 
@@ -339,6 +348,7 @@ def test_jobs_take_effect_once_and_in_order_while_connections_are_killed(admin, 
         return not column(admin, live)
 
     def kill_after_progress():
+        admin.execute(end_backoff)
         if column(admin, "SELECT count(*) FROM effects")[0] > 15 * len(kills):
             kills.extend(column(admin, kill))
         return not column(admin, live)
